@@ -99,6 +99,8 @@ var layers = map[string][]string{
 	// A program that is measured.
 	"bench/pipeline": {"core", "api/job", "api/stream", "connectors/datagen", "connectors/netty", "test/chaos/machine"},
 
+	"internal/drops": {"core", "graph/operator"},
+
 	// Kits that only tests import.
 	"internal/certs/certstest":          {"internal/certs"},
 	"graph/keyed/keyedtest":             {"core", "graph/codec", "graph/keyed", "graph/snapshot"},

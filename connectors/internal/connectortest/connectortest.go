@@ -145,9 +145,9 @@ func (k *Task) Yield() { panic("connectors have nothing to yield for") }
 // Metrics implements operator.Task.
 func (k *Task) Metrics(core.OperatorID) operator.MetricGroup { return metrics{task: k} }
 
-// Accumulate is not for connectors.
-func (k *Task) Accumulate(string, operator.Accumulator) (operator.Accumulator, error) {
-	return nil, errors.ErrUnsupported
+// Accumulate implements operator.Task. The values are not reported.
+func (k *Task) Accumulate(_ string, a operator.Accumulator) (operator.Accumulator, error) {
+	return a, nil
 }
 
 type metrics struct {

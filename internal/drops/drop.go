@@ -1,0 +1,94 @@
+package drops
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/flink-go/flink-go/core"
+)
+
+// Reason says why an operator dropped records.
+type Reason string
+
+// The reasons for which records are dropped.
+const (
+	Late       Reason = "late"        // behind the watermark
+	LateFuture Reason = "late-future" // behind a watermark that is far ahead of the wall clock
+	Failed     Reason = "failed"      // a function failed, and the error policy is Skip
+	Malformed  Reason = "malformed"   // a source could not decode them, and is set to skip
+	Missing    Reason = "missing"     // the upstream system no longer had them
+	Gap        Reason = "gap"         // like Missing, but the count is of gaps, whose size is unknown
+)
+
+// dropTexts has, for each reason, a phrase with a count and a plural ending, and the likely cause.
+var dropTexts = map[Reason]struct{ what, cause string }{
+	Late: {"dropped %d late record%s", "the input is more out of order than the watermark strategy allows, " +
+		"one timestamp was far ahead, or an idle split resumed: see OutOfOrder, MaxAhead and Idle"},
+	LateFuture: {"dropped %d late record%s", "a record with a timestamp in the future advanced the watermark: " +
+		"correct the timestamps or set MaxAhead in the watermark strategy"},
+	Failed:    {"skipped %d failed record%s", "its function failed and its error policy is Skip"},
+	Malformed: {"skipped %d malformed record%s", "the input could not be decoded and the source is set to skip"},
+	Missing:   {"missed %d record%s", "the publisher discarded them while this job was slow or disconnected"},
+	Gap: {"skipped %d gap%s of unknown size",
+		"the publisher restarted without its state, or the input was removed before it was read"},
+}
+
+// Cause is the likely cause of such drops, as a phrase.
+func (r Reason) Cause() string { return dropTexts[r].cause }
+
+// Drop counts the records that one operator dropped for one reason.
+type Drop struct {
+	Operator string // its name
+	UID      string // "" if it has none
+	Reason   Reason
+	Count    int64
+}
+
+// String names the operator, the count and the likely cause in one line.
+func (d Drop) String() string {
+	operator := fmt.Sprintf("operator %q", d.Operator)
+	if d.UID != "" && d.UID != d.Operator {
+		operator += fmt.Sprintf(" (uid %q)", d.UID)
+	}
+	plural := "s"
+	if d.Count == 1 {
+		plural = ""
+	}
+	text, known := dropTexts[d.Reason]
+	if !known { // reported by a newer worker
+		return fmt.Sprintf("%s dropped %d record%s: %q", operator, d.Count, plural, d.Reason)
+	}
+	return fmt.Sprintf("%s %s; likely cause: %s", operator, fmt.Sprintf(text.what, d.Count, plural), text.cause)
+}
+
+const (
+	dropPrefix = "flink-go.dropped "
+	dropName   = dropPrefix + "%s operator=%q uid=%q"
+)
+
+// AccumulatorName is the name of the LongCounter that carries the count to the job's result.
+func (d Drop) AccumulatorName() string { return fmt.Sprintf(dropName, d.Reason, d.Operator, d.UID) }
+
+// Split separates the accumulators of a program from those that count dropped records.
+func Split(all []core.Accumulator) (user []core.Accumulator, drops []Drop) {
+	for _, a := range all {
+		if d, ok := parseDrop(a); ok {
+			drops = append(drops, d)
+		} else {
+			user = append(user, a)
+		}
+	}
+	return user, drops
+}
+
+func parseDrop(a core.Accumulator) (d Drop, ok bool) {
+	if !strings.HasPrefix(a.Name, dropPrefix) {
+		return d, false
+	}
+	_, err := fmt.Sscanf(a.Name, dropName, &d.Reason, &d.Operator, &d.UID)
+	if err == nil {
+		d.Count, err = strconv.ParseInt(a.Value, 10, 64)
+	}
+	return d, err == nil
+}
