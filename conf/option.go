@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // Option is one configuration key and all that is known about it. The options of flink-go are the variables of this
@@ -100,10 +102,7 @@ func mask(key, value string) string {
 	if IsSecret(key) {
 		return Masked
 	}
-	if r := []rune(value); len(r) > 80 {
-		return string(r[:80]) + "..."
-	}
-	return value
+	return clip.Text(value, 80)
 }
 
 // Ports is a set of ports to try in order: "0", "8081", "50100-50200", "8081,8090-8099".

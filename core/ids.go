@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // id is the shape of every 128-bit identifier. Text form: 32 lower-case hex digits, as Flink's.
@@ -23,20 +25,12 @@ func newID() id {
 func parseID(kind, s string) (id, error) {
 	var x id
 	if len(s) != 2*len(x) {
-		return x, fmt.Errorf("cannot parse %s from %q: the expected format is [0-9a-fA-F]{32}", kind, clip(s))
+		return x, fmt.Errorf("cannot parse %s from %q: the expected format is [0-9a-fA-F]{32}", kind, clip.Name(s))
 	}
 	if _, err := hex.Decode(x[:], []byte(s)); err != nil {
-		return x, fmt.Errorf("cannot parse %s from %q: the expected format is [0-9a-fA-F]{32}", kind, clip(s))
+		return x, fmt.Errorf("cannot parse %s from %q: the expected format is [0-9a-fA-F]{32}", kind, clip.Name(s))
 	}
 	return x, nil
-}
-
-// clip shortens foreign text for an error message.
-func clip(s string) string {
-	if len(s) > 64 {
-		return s[:64] + "..."
-	}
-	return s
 }
 
 func idFromBytes(kind string, b []byte) (id, error) {
@@ -231,10 +225,10 @@ func BlobKeyOf(content []byte) BlobKey { return sha256.Sum256(content) }
 func ParseBlobKey(s string) (BlobKey, error) {
 	var k BlobKey
 	if len(s) != 2*len(k) {
-		return k, fmt.Errorf("cannot parse blob key from %q: want 64 hex digits", clip(s))
+		return k, fmt.Errorf("cannot parse blob key from %q: want 64 hex digits", clip.Name(s))
 	}
 	if _, err := hex.Decode(k[:], []byte(s)); err != nil {
-		return k, fmt.Errorf("cannot parse blob key from %q: want 64 hex digits", clip(s))
+		return k, fmt.Errorf("cannot parse blob key from %q: want 64 hex digits", clip.Name(s))
 	}
 	return k, nil
 }
@@ -306,7 +300,7 @@ func (a ExecutionAttemptID) String() string {
 // ParseExecutionAttemptID reads what String wrote.
 func ParseExecutionAttemptID(s string) (ExecutionAttemptID, error) {
 	bad := func() (ExecutionAttemptID, error) {
-		return ExecutionAttemptID{}, fmt.Errorf("cannot parse execution attempt id from %q: want graph_vertex_subtask_attempt", clip(s))
+		return ExecutionAttemptID{}, fmt.Errorf("cannot parse execution attempt id from %q: want graph_vertex_subtask_attempt", clip.Name(s))
 	}
 	parts := strings.Split(s, "_")
 	if len(parts) != 4 {

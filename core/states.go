@@ -1,6 +1,10 @@
 package core
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/flink-go/flink-go/internal/clip"
+)
 
 // JobStatus is the state of a job, with Flink's names.
 type JobStatus uint8
@@ -48,7 +52,7 @@ func ParseJobStatus(name string) (JobStatus, error) {
 			return JobStatus(i), nil
 		}
 	}
-	return 0, fmt.Errorf("unknown job status %q", clip(name))
+	return 0, fmt.Errorf("unknown job status %q", clip.Name(name))
 }
 
 // Terminal tells whether the job can never run again: finished, canceled or failed.
@@ -107,7 +111,7 @@ func ParseExecutionState(name string) (ExecutionState, error) {
 			return ExecutionState(i), nil
 		}
 	}
-	return 0, fmt.Errorf("unknown execution state %q", clip(name))
+	return 0, fmt.Errorf("unknown execution state %q", clip.Name(name))
 }
 
 // Terminal tells whether the attempt has ended.

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // Quotas of a job (SEC-22).
@@ -52,24 +53,13 @@ func CheckName(name string) error {
 	case name == "":
 		return errors.New("it is empty")
 	case len(name) > MaxNameLength:
-		return fmt.Errorf("%q... has %d bytes, at most %d are allowed", cut(name, 32), len(name), MaxNameLength)
+		return fmt.Errorf("%q... has %d bytes, at most %d are allowed", clip.Prefix(name, 32), len(name), MaxNameLength)
 	case !utf8.ValidString(name):
 		return fmt.Errorf("%q is not valid UTF-8", name)
 	case strings.ContainsFunc(name, unicode.IsControl):
 		return fmt.Errorf("%q has control characters", name)
 	}
 	return nil
-}
-
-// cut returns the first n bytes of s at most, whole characters only.
-func cut(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
 }
 
 // Faults returns what makes the program impossible to run, in the order of its verbs.

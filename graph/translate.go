@@ -9,6 +9,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // DefaultSlotSharingGroup is the group of operators that name none.
@@ -214,7 +215,7 @@ func (t *translation) members(i int, nodes []*StreamNode) []*StreamNode {
 func (t *translation) vertex(chain *Chain) JobVertex {
 	head := chain.Nodes[0]
 	v := JobVertex{
-		Name:             cut(t.name(head.Index), MaxNameLength),
+		Name:             clip.Prefix(t.name(head.Index), MaxNameLength),
 		Description:      t.description(head.Index),
 		Parallelism:      t.sg.parallelism(head),
 		MaxParallelism:   t.sg.maxParallelism(head),

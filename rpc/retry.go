@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // Backoff is how long Retry pauses between attempts. Zero fields get the defaults in their comments.
@@ -20,8 +21,7 @@ type Backoff struct {
 // Retry calls attempt until it succeeds, fails with a kind other than Unavailable, or ctx ends; then the error tells
 // how often it was tried and what the last attempt said. It is how components register at each other.
 func Retry(ctx context.Context, b Backoff, attempt func(ctx context.Context) error) error {
-	pause := cmp.Or(b.Initial, 100*time.Millisecond)
-	longest := cmp.Or(b.Max, 10*time.Second)
+	backoff := retry.NewBackoff(cmp.Or(b.Initial, 100*time.Millisecond), cmp.Or(b.Max, 10*time.Second))
 	random := b.Random
 	if random == nil {
 		random = rand.Float64
@@ -31,13 +31,8 @@ func Retry(ctx context.Context, b Backoff, attempt func(ctx context.Context) err
 		if err == nil || core.KindOf(err) != core.Unavailable {
 			return err
 		}
-		timer := time.NewTimer(time.Duration(float64(pause) * (0.75 + random()/2)))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if retry.Sleep(ctx, time.Duration(float64(backoff.Next())*(0.75+random()/2))) != nil {
 			return fmt.Errorf("gave up after %d attempts (%w); the last: %w", n, context.Cause(ctx), err)
 		}
-		pause = min(2*pause, longest)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // Limits of one job (SEC-22).
@@ -38,7 +39,7 @@ func Check(job *graph.JobGraph) error {
 	var faults []error
 	add := func(v *graph.JobVertex, format string, args ...any) {
 		if len(faults) < 32 { // enough to see what is wrong
-			faults = append(faults, fmt.Errorf("vertex %q (%s): %w", clip(v.Name), v.ID, fmt.Errorf(format, args...)))
+			faults = append(faults, fmt.Errorf("vertex %q (%s): %w", clip.Name(v.Name), v.ID, fmt.Errorf(format, args...)))
 		}
 	}
 	seen := make(map[core.VertexID]int, len(job.Vertices))
@@ -84,11 +85,4 @@ func Check(job *graph.JobGraph) error {
 			fmt.Errorf("the job has %d subtasks, at most %d are allowed", tasks, maxTasks))
 	}
 	return nil
-}
-
-func clip(s string) string {
-	if len(s) > 256 {
-		return s[:256] + "..."
-	}
-	return s
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // ExecutionGraph is one run of a job (S-091, S-111): its vertices, their subtasks, the current attempt of each, the
@@ -101,7 +102,7 @@ func New(cfg Config, now time.Time) (*ExecutionGraph, error) {
 	failover := cmp.Or(job.Config.Failover, cfg.Failover, "region")
 	if failover != "region" && failover != "full" {
 		return nil, core.E("check job graph", core.Invalid, job.ID.String(),
-			fmt.Errorf("unknown failover strategy %q, want region or full", clip(failover)))
+			fmt.Errorf("unknown failover strategy %q, want region or full", clip.Name(failover)))
 	}
 	x := &ExecutionGraph{
 		job:      job,

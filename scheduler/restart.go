@@ -9,6 +9,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // restarter decides whether a failed job runs again. failed is called once per failure, or group of failures with one
@@ -55,7 +56,7 @@ func newRestarter(s graph.RestartStrategy, jitter func() float64) (restarter, er
 		}
 		return e, nil
 	default:
-		return nil, core.E("choose restart strategy", core.Invalid, clip(s.Type),
+		return nil, core.E("choose restart strategy", core.Invalid, clip.Name(s.Type),
 			errors.New("unknown type, want none, fixed-delay, failure-rate or exponential-delay"))
 	}
 }

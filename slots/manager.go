@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // Rule is how a Manager picks one of several free slots that serve a requirement (S-107).
@@ -44,11 +45,11 @@ type ManagerConfig struct {
 // maxSlotRequests bounds how often one slot request is repeated before the slot is left alone until its next report.
 const maxSlotRequests = 3
 
-// maxBackoffShift bounds the pause after failed starts of workers, which doubles: 64 times RetryInterval. After
+// maxBackoffFactor bounds the pause after failed starts of workers, which doubles: 64 times RetryInterval. After
 // hopelessStarts in a row nobody is told any more that slots are on their way.
 const (
-	maxBackoffShift = 6
-	hopelessStarts  = 3
+	maxBackoffFactor = 64
+	hopelessStarts   = 3
 )
 
 // SlotReport is what a TaskManager says about one of its slots. A zero Alloc means that it is free.
@@ -203,7 +204,7 @@ func (m *Manager) Deregister(now time.Time, id core.ResourceID) []ManagerEffect 
 // startFailed notes that a started worker will not register. One that ends at once must not be started in a loop.
 func (m *Manager) startFailed(now time.Time, id core.ResourceID) {
 	delete(m.pending, id)
-	m.holdOff = now.Add(m.cfg.RetryInterval << min(m.failed, maxBackoffShift))
+	m.holdOff = now.Add(retry.Delay(m.cfg.RetryInterval, maxBackoffFactor*m.cfg.RetryInterval, m.failed))
 	m.failed++
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // handler answers one kind of request: a value becomes JSON with status 200, an answer carries its own status, a
@@ -138,10 +139,7 @@ func (c compiled) match(segments []string) (map[string]string, bool) {
 
 // show makes foreign text fit for one line of an answer or a log (SEC-20).
 func show(s string) string {
-	if len(s) > 100 {
-		s = s[:100] + "..."
-	}
-	quoted := strconv.Quote(s)
+	quoted := strconv.Quote(clip.Text(s, 100))
 	return quoted[1 : len(quoted)-1]
 }
 

@@ -23,6 +23,8 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/certs"
+	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // Defaults of Options.
@@ -261,14 +263,8 @@ func (c *Client) notAJobManager(resp *http.Response, body []byte) error {
 	if kind == "" {
 		kind = "no content type"
 	}
-	return fmt.Errorf("%s is not the REST address of a JobManager: it answered %s with %s: %q", c.Address(), resp.Status, kind, clip(body))
-}
-
-func clip(b []byte) string {
-	if len(b) > 120 {
-		return string(b[:120]) + "..."
-	}
-	return string(b)
+	return fmt.Errorf("%s is not the REST address of a JobManager: it answered %s with %s: %q",
+		c.Address(), resp.Status, kind, clip.Text(string(body), 120))
 }
 
 // transportError marks what went wrong between client and server, so that trying again may help.
@@ -283,7 +279,8 @@ func (e *transportError) Unwrap() error { return e.err }
 // do sends r until an answer comes that is not 503, and hands a good one to use.
 func (c *Client) do(ctx context.Context, r request, use func(*http.Response) error) error {
 	var give time.Time
-	backoff := firstBackoff
+	backoff := retry.NewBackoff(firstBackoff, maxBackoff)
+	pause := backoff.Next()
 	var said error // the last 503
 	silent := 0    // addresses that have not answered since
 	for failures := 1; ; failures++ {
@@ -308,16 +305,16 @@ func (c *Client) do(ctx context.Context, r request, use func(*http.Response) err
 			// Also for the next request, if the time of this one is over. Another request may have gone on already.
 			c.at.CompareAndSwap(at, at+1)
 		}
-		if err == nil || !again || ctx.Err() != nil || time.Now().Add(backoff).After(give) {
+		if err == nil || !again || ctx.Err() != nil || time.Now().Add(pause).After(give) {
 			return c.explain(ctx, r, err, cause)
 		}
 		if failures%len(c.bases) != 0 {
 			continue // the next one may answer at once
 		}
-		if sleep(ctx, backoff) != nil {
+		if sleep(ctx, pause) != nil {
 			return c.explain(ctx, r, err, cause)
 		}
-		backoff = min(2*backoff, maxBackoff)
+		pause = backoff.Next()
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // Overview counts TaskManagers, slots and jobs.
@@ -164,14 +165,10 @@ func (c *Client) ResultWithin(ctx context.Context, id core.JobID, wait time.Dura
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return core.E("wait", core.Canceled, "", context.Cause(ctx))
-	case <-timer.C:
-		return nil
+	if err := retry.Sleep(ctx, d); err != nil {
+		return core.E("wait", core.Canceled, "", err)
 	}
+	return nil
 }
 
 // TaskManagers lists the TaskManagers that are registered.
@@ -308,7 +305,8 @@ func (c *Client) DeleteJar(ctx context.Context, id string) error {
 
 // WaitUntil polls Status until ok says so, with a bounded backoff.
 func (c *Client) WaitUntil(ctx context.Context, id core.JobID, ok func(core.JobStatus) bool) (core.JobStatus, error) {
-	for backoff := 5 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
+	backoff := retry.NewBackoff(5*time.Millisecond, time.Second)
+	for {
 		s, err := c.Status(ctx, id)
 		if err != nil || ok(s) {
 			return s, err
@@ -316,7 +314,7 @@ func (c *Client) WaitUntil(ctx context.Context, id core.JobID, ok func(core.JobS
 		if s.Terminal() {
 			return s, core.E("wait for job", core.Conflict, id.String(), errors.New("it has ended: "+s.String()))
 		}
-		if err := sleep(ctx, backoff); err != nil {
+		if err := sleep(ctx, backoff.Next()); err != nil {
 			return s, fmt.Errorf("job %s is %s: %w", id, s, err)
 		}
 	}

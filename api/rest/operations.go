@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // NewTriggerID makes a name for an operation. A request that carries it may be repeated: it begins one operation only.
@@ -104,7 +105,8 @@ const awaitPatience = 2 * time.Minute
 // Await polls an operation until it has completed. A failure of the operation is an error with the server's words.
 func (c *Client) Await(ctx context.Context, op, id string, poll func(ctx context.Context) (Operation, error)) (OperationResult, error) {
 	answered := time.Now()
-	for backoff := 5 * time.Millisecond; ; backoff = min(2*backoff, time.Second) {
+	backoff := retry.NewBackoff(5*time.Millisecond, time.Second)
+	for {
 		o, err := poll(ctx)
 		switch {
 		case err == nil:
@@ -125,7 +127,7 @@ func (c *Client) Await(ctx context.Context, op, id string, poll func(ctx context
 			}
 			return *o.Result, nil
 		}
-		if err := sleep(ctx, backoff); err != nil {
+		if err := sleep(ctx, backoff.Next()); err != nil {
 			return OperationResult{}, err
 		}
 	}

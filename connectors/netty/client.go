@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/frame"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // inbox is what the clients of one subtask of a source have received and the task has not read yet. Any goroutine.
@@ -405,7 +405,7 @@ func (c *NettyClient) run(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	pause := leastPause
+	backoff := retry.NewBackoff(leastPause, mostPause).WithJitter()
 	var taken time.Time // since when the name is another job's
 	for {
 		life, end := context.WithCancelCause(ctx)
@@ -441,23 +441,23 @@ func (c *NettyClient) run(ctx context.Context) {
 			return
 		}
 		if connected {
-			pause = leastPause
+			backoff.Reset()
 		}
 		select {
 		case at = <-moved:
-			pause = leastPause
+			backoff.Reset()
 			continue
 		default:
 		}
+		pause := backoff.Next()
 		c.in.log.Info("no connection to the publisher, it will be tried again", "topic", c.in.hello.Topic, "publisherSubtask", c.subtask,
 			"address", at.address(), "in", pause, "reason", err)
 		select {
 		case <-ctx.Done():
 			return
 		case at = <-c.where:
-			pause = leastPause
-		case <-time.After(pause + rand.N(pause)):
-			pause = min(2*pause, mostPause)
+			backoff.Reset()
+		case <-time.After(pause):
 		}
 	}
 }

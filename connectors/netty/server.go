@@ -15,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/frame"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // NettyServer serves what one subtask of a sink writes to all that have subscribed (S-010, S-044). The task appends, goroutines of the
@@ -153,7 +154,7 @@ func (s *NettyServer) reclaim() {
 }
 
 func (s *NettyServer) accept(ctx context.Context) {
-	pause := 5 * time.Millisecond
+	backoff := retry.NewBackoff(5*time.Millisecond, time.Second)
 	for {
 		conn, err := s.cfg.listener.Accept()
 		switch {
@@ -164,15 +165,12 @@ func (s *NettyServer) accept(ctx context.Context) {
 			return
 		case err != nil: // such as too many open files: it may pass
 			s.cfg.log.Warn("a subscriber could not connect", "topic", s.cfg.topic, "reason", err)
-			select {
-			case <-ctx.Done():
+			if backoff.Wait(ctx) != nil {
 				return
-			case <-time.After(pause):
 			}
-			pause = min(2*pause, time.Second)
 			continue
 		}
-		pause = 5 * time.Millisecond
+		backoff.Reset()
 		s.running.Go(func() { serveConnection(ctx, s, conn) }) // ends with the connection, which close ends
 	}
 }

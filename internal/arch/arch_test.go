@@ -126,6 +126,9 @@ func allowed(pkg string) ([]string, bool) {
 	return l, ok
 }
 
+// Every package may import these; they import nothing of the project.
+var utilities = []string{"internal/clip", "internal/fsync", "internal/retry"}
+
 // Tests may import more: this serves tests only.
 var testOnly = []string{"internal/sim"}
 
@@ -171,7 +174,7 @@ func TestImportsPointOneWay(t *testing.T) {
 		}
 		for _, imp := range f.Imports {
 			to, ours := strings.CutPrefix(strings.Trim(imp.Path.Value, `"`), module+"/")
-			if !ours || test || to == pkg {
+			if !ours || test || to == pkg || slices.Contains(utilities, to) {
 				continue
 			}
 			fits := slices.ContainsFunc(may, func(m string) bool {
@@ -208,6 +211,7 @@ func TestEveryPackageHasADoc(t *testing.T) {
 func TestSoleImporters(t *testing.T) {
 	sole := map[string][]string{
 		"github.com/spf13/viper":              {"conf"},
+		"github.com/cenkalti/backoff":         {"internal/retry"},
 		"github.com/spf13/cobra":              {"cmd/flink-go"},
 		"google.golang.org/grpc":              {"rpc/wire", "rpc/proto"},
 		"github.com/prometheus/client_golang": {"runtime/metrics/prom"},

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/flink-go/flink-go/core"
-	"github.com/flink-go/flink-go/rpc"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/rpc"
 )
 
 // codeOf is the status code of each kind, as other gRPC tools show it. The kind itself travels beside it.
@@ -91,13 +93,13 @@ func toStatus(method string, err error) error {
 		e = core.E(shortName(method), e.Kind, e.ID, err)
 	}
 	detail := &errdetails.ErrorInfo{Reason: e.Kind.String(), Domain: errorDomain, Metadata: map[string]string{
-		keyOp: clip(e.Op),
-		keyID: clip(e.ID),
+		keyOp: statusText(e.Op),
+		keyID: statusText(e.ID),
 	}}
 	if e.Err != nil {
-		detail.Metadata[keyCause] = clip(e.Err.Error())
+		detail.Metadata[keyCause] = statusText(e.Err.Error())
 	}
-	s := status.New(codeOf(e.Kind), clip(e.Error()))
+	s := status.New(codeOf(e.Kind), statusText(e.Error()))
 	if withDetail, err := s.WithDetails(detail); err == nil {
 		s = withDetail
 	}
@@ -145,12 +147,8 @@ func unpack(info *errdetails.ErrorInfo) *core.Error {
 	return nil
 }
 
-func clip(s string) string {
-	if len(s) > maxErrorText {
-		s = s[:maxErrorText] + "..."
-	}
-	return strings.ToValidUTF8(s, "?")
-}
-
 // shortName is "SubmitJob" of "/flinkgo.v1.Dispatcher/SubmitJob".
 func shortName(method string) string { return method[strings.LastIndexByte(method, '/')+1:] }
+
+// statusText makes s fit for a gRPC status, whose strings must be valid UTF-8.
+func statusText(s string) string { return strings.ToValidUTF8(clip.Text(s, maxErrorText), "?") }

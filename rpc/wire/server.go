@@ -5,10 +5,12 @@ import (
 	"encoding/hex"
 	"errors"
 
-	"github.com/flink-go/flink-go/core"
-	"github.com/flink-go/flink-go/rpc"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/rpc"
 )
 
 const (
@@ -55,7 +57,7 @@ func (s *Service) gateway(ctx context.Context, method string) (gateway any, endp
 	if len(names) != 1 {
 		return nil, "", core.E(op, core.Invalid, "", errors.New("the call names no endpoint"))
 	}
-	endpoint = clipName(names[0])
+	endpoint = clip.Name(names[0])
 	var token core.Token
 	if tokens := md.Get(headerToken); len(tokens) > 0 {
 		raw, err := hex.DecodeString(tokens[0])
@@ -73,14 +75,6 @@ func (s *Service) gateway(ctx context.Context, method string) (gateway any, endp
 		return nil, endpoint, rpc.NotServed(op, endpoint)
 	}
 	return target.gateway, endpoint, rpc.CheckToken(op, endpoint, target.token, token)
-}
-
-// clipName shortens a foreign endpoint name for an error.
-func clipName(s string) string {
-	if len(s) > 64 {
-		return s[:64] + "..."
-	}
-	return s
 }
 
 // unary describes a method with one response.

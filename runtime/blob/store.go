@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/fsync"
 )
 
 // Store is a directory of blobs, each a file named by the SHA-256 of its content. A file is there whole or not at
@@ -123,15 +124,7 @@ func (s *Store) commit(tmp *os.File, key core.BlobKey) error {
 	if err := os.Rename(tmp.Name(), s.Path(key)); err != nil {
 		return err
 	}
-	return syncDir(s.dir)
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return fsync.Dir(s.dir)
 }
 
 // copyLimited copies until r ends, limit is passed (0: none) or ctx ends.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/flink-go/flink-go/internal/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
@@ -229,4 +230,4 @@ func (c *Coordinator) backOff() {
 }
 
 // wait is how long the next try waits after some that were not to be.
-func wait(tries int) time.Duration { return min(soon<<min(tries, 16), soonAtMost) }
+func wait(tries int) time.Duration { return retry.Delay(soon, soonAtMost, tries) }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // Quotas bound what one client may ask for (SEC-22).
@@ -74,7 +75,7 @@ func (c *checker) graph(g *graph.JobGraph) {
 	want := *g
 	want.ComputeHash()
 	if g.Hash != want.Hash {
-		c.fault("the job graph's hash is %s, its content gives %s: it was changed after its translation", clip(g.Hash), want.Hash)
+		c.fault("the job graph's hash is %s, its content gives %s: it was changed after its translation", clip.Name(g.Hash), want.Hash)
 	}
 }
 
@@ -143,38 +144,38 @@ func (c *checker) badSource(g *graph.JobGraph, v *graph.JobVertex, source core.V
 
 func (c *checker) vertex(v *graph.JobVertex) {
 	if v.ID == (core.VertexID{}) {
-		c.fault("vertex %q has no id", clip(v.Name))
+		c.fault("vertex %q has no id", clip.Name(v.Name))
 	}
 	c.name("vertex name", v.Name, true)
 	c.name("slot sharing group", v.SlotSharingGroup, false)
 	if v.MaxParallelism < 1 || v.MaxParallelism > c.quotas.Parallelism {
-		c.fault("vertex %q: max parallelism %d is not between 1 and %d", clip(v.Name), v.MaxParallelism, c.quotas.Parallelism)
+		c.fault("vertex %q: max parallelism %d is not between 1 and %d", clip.Name(v.Name), v.MaxParallelism, c.quotas.Parallelism)
 	}
 	if v.Parallelism < 1 || v.Parallelism > c.quotas.Parallelism {
-		c.fault("vertex %q: parallelism %d is not between 1 and %d", clip(v.Name), v.Parallelism, c.quotas.Parallelism)
+		c.fault("vertex %q: parallelism %d is not between 1 and %d", clip.Name(v.Name), v.Parallelism, c.quotas.Parallelism)
 	} else if v.Parallelism > v.MaxParallelism {
-		c.fault("vertex %q: parallelism %d is above max parallelism %d", clip(v.Name), v.Parallelism, v.MaxParallelism)
+		c.fault("vertex %q: parallelism %d is above max parallelism %d", clip.Name(v.Name), v.Parallelism, v.MaxParallelism)
 	}
 	if len(v.Operators) == 0 {
-		c.fault("vertex %q has no operators", clip(v.Name))
+		c.fault("vertex %q has no operators", clip.Name(v.Name))
 	}
 	for _, op := range v.Operators {
 		c.name("operator name", op.Name, false)
 		c.name("uid", op.UID, false)
 	}
 	if v.Source != (len(v.Inputs) == 0) {
-		c.fault("vertex %q: a source has no inputs, and every other vertex has one at least", clip(v.Name))
+		c.fault("vertex %q: a source has no inputs, and every other vertex has one at least", clip.Name(v.Name))
 	}
 	strategies := []graph.ShipStrategy{graph.Forward, graph.Hash, graph.Rebalance, graph.Rescale, graph.Shuffle, graph.Broadcast, graph.Global, graph.Custom}
 	for _, in := range v.Inputs {
 		if !slices.Contains(strategies, in.Strategy) {
-			c.fault("vertex %q: unknown ship strategy %q", clip(v.Name), clip(string(in.Strategy)))
+			c.fault("vertex %q: unknown ship strategy %q", clip.Name(v.Name), clip.Name(string(in.Strategy)))
 		}
 		if in.Input < 0 || in.Input > 1 {
-			c.fault("vertex %q: input number %d is neither 0 nor 1", clip(v.Name), in.Input)
+			c.fault("vertex %q: input number %d is neither 0 nor 1", clip.Name(v.Name), in.Input)
 		}
 		if in.Output < 0 {
-			c.fault("vertex %q: output number %d is negative", clip(v.Name), in.Output)
+			c.fault("vertex %q: output number %d is negative", clip.Name(v.Name), in.Output)
 		}
 	}
 }
@@ -188,18 +189,10 @@ func (c *checker) name(what, s string, chain bool) {
 	}
 	switch {
 	case len(s) > limit:
-		c.fault("%s %q has %d bytes, more than the limit of %d", what, clip(s), len(s), limit)
+		c.fault("%s %q has %d bytes, more than the limit of %d", what, clip.Name(s), len(s), limit)
 	case !utf8.ValidString(s):
-		c.fault("%s %q is not valid UTF-8", what, clip(s))
+		c.fault("%s %q is not valid UTF-8", what, clip.Name(s))
 	case strings.ContainsFunc(s, unicode.IsControl):
-		c.fault("%s %q has a control character", what, clip(s))
+		c.fault("%s %q has a control character", what, clip.Name(s))
 	}
-}
-
-// clip shortens foreign text for a message.
-func clip(s string) string {
-	if len(s) > 64 {
-		return s[:64] + "..."
-	}
-	return s
 }

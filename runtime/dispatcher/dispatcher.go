@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/rpc"
@@ -104,7 +106,7 @@ type Dispatcher struct {
 	archive   archive
 	refused   map[core.JobID]*refusedJob
 	expiry    func() // stops the timer that expires archived jobs; nil: none runs
-	rate      bucket
+	rate      *rate.Limiter
 	dropping  map[core.BlobKey]chan struct{} // programs that Unused is being told of; closed when it knows
 	programs  map[core.BlobKey]int           // how many jobs in runners and archive, and uploads, need each
 	uploads   map[string]*upload             // by id
@@ -153,7 +155,7 @@ func New(cfg Config) *Dispatcher {
 		programs:  map[core.BlobKey]int{},
 		uploads:   map[string]*upload{},
 		dropping:  map[core.BlobKey]chan struct{}{},
-		rate:      bucket{perMinute: cfg.Quotas.SubmissionsPerMinute},
+		rate:      rate.NewLimiter(rate.Limit(cfg.Quotas.SubmissionsPerMinute)/60, cfg.Quotas.SubmissionsPerMinute),
 		recovered: make(chan struct{}),
 	}
 	d.endpoint.Run(d.recover)
@@ -304,7 +306,7 @@ func (d *Dispatcher) reserve(job *graph.JobGraph, dg digest) (admission, error) 
 		return admission{}, core.E("submit job", core.Unavailable, id, errors.New("the cluster is shutting down"))
 	case len(d.runners) >= d.cfg.Quotas.Jobs:
 		return admission{}, core.E("submit job", core.Unavailable, id, fmt.Errorf("%d jobs run, and the limit is %d", len(d.runners), d.cfg.Quotas.Jobs))
-	case !d.rate.take(d.now()):
+	case !d.rate.AllowN(d.now(), 1):
 		return admission{}, core.E("submit job", core.Unavailable, id, fmt.Errorf("more than %d submissions in a minute", d.cfg.Quotas.SubmissionsPerMinute))
 	}
 	r := d.admit(job, dg)
@@ -746,24 +748,4 @@ func digestOf(job *graph.JobGraph) (digest, error) {
 		return digest{}, err
 	}
 	return sha256.Sum256(raw), nil
-}
-
-// bucket is a token bucket that holds a minute's worth.
-type bucket struct {
-	perMinute int
-	tokens    float64
-	at        time.Time
-}
-
-func (b *bucket) take(now time.Time) bool {
-	if b.at.IsZero() {
-		b.tokens, b.at = float64(b.perMinute), now
-	}
-	b.tokens = min(float64(b.perMinute), b.tokens+now.Sub(b.at).Minutes()*float64(b.perMinute))
-	b.at = now
-	if b.tokens < 1 {
-		return false
-	}
-	b.tokens--
-	return true
 }

@@ -8,13 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/internal/retry"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/jobmaster"
@@ -96,12 +97,7 @@ func lesser(final *scheduler.ArchivedJob) []*scheduler.ArchivedJob {
 }
 
 // lesserText cuts a text that is longer than maxLesserText.
-func lesserText(s string) string {
-	if len(s) <= maxLesserText {
-		return s
-	}
-	return strings.ToValidUTF8(s[:maxLesserText], "") + "…"
-}
+func lesserText(s string) string { return clip.Text(s, maxLesserText) }
 
 // storeWaits notes why the end of a job is not stored yet.
 func (d *Dispatcher) storeWaits(r *jobManagerRunner, cause error) {
@@ -184,20 +180,15 @@ func (d *Dispatcher) cleanUp(ctx context.Context, job *graph.JobGraph, result *p
 	if d.cfg.CleanUp == nil {
 		return nil
 	}
-	wait := cleanPause
+	backoff := retry.NewBackoff(cleanPause, cleanPauseMost)
 	for n := 1; ; n++ {
 		err := d.cfg.CleanUp(ctx, job, &jobmaster.Recovery{Job: result.GetLast(), Pointers: result.GetCheckpoints()}, end)
 		if err == nil || n == cleanTries || ctx.Err() != nil {
 			return err
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if backoff.Wait(ctx) != nil {
 			return err
 		}
-		wait = min(2*wait, cleanPauseMost)
 	}
 }
 

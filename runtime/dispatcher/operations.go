@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/registry"
@@ -97,19 +98,16 @@ func (d *Dispatcher) register(ctx context.Context, key *pb.RegistryKey, o *pb.Re
 // settle stores what comes of an operation.
 func (d *Dispatcher) settle(key *pb.RegistryKey, subject string, outcome outcomeOf) {
 	rpc.Await(d.endpoint, func(ctx context.Context) (struct{}, error) {
-		for wait := settleFirst; ; wait = min(2*wait, settleMost) {
+		backoff := retry.NewBackoff(settleFirst, settleMost)
+		for {
 			o, err := outcome(ctx)
 			if core.KindOf(err) == core.NotFound && err != nil {
 				o = lostOperation(key.GetName(), d.now())
 			} else if err != nil || !o.GetDone() {
-				timer := time.NewTimer(wait)
-				select {
-				case <-timer.C:
+				if backoff.Wait(ctx) == nil {
 					continue
-				case <-ctx.Done(): // whoever leads next goes on with it
-					timer.Stop()
-					return struct{}{}, nil
 				}
+				return struct{}{}, nil // the next leader continues it
 			}
 			if f := o.GetFailure(); f != nil {
 				f.Message, f.Stack = lesserText(f.GetMessage()), lesserText(f.GetStack())

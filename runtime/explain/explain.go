@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // Cause is why a job is slow, behind or not firing.
@@ -117,13 +118,13 @@ func status(f *Facts) (Finding, bool) {
 	case f.Status.Terminal():
 		whole.Cause, whole.Sentence = Ended, fmt.Sprintf("The job has ended: %s.", f.Status)
 		if f.Status == core.JobFailed {
-			whole.Sentence = fmt.Sprintf("The job has failed: %s.", clip(f.Failure))
+			whole.Sentence = fmt.Sprintf("The job has failed: %s.", firstLine(f.Failure))
 		}
 	case strings.HasPrefix(f.Waiting, "slots:"):
 		whole.Cause, whole.Sentence = MissingSlots, fmt.Sprintf("The job waits for %s: start more TaskManagers, or lower its parallelism.", f.Waiting)
 		whole.Metric = "taskSlotsAvailable"
 	case f.Status == core.JobRestarting || f.Status == core.JobFailing || f.Restarts > 2 && f.Now-f.FailedAt < time.Minute.Milliseconds():
-		whole.Cause, whole.Sentence = Failures, fmt.Sprintf("The job fails again and again, and has restarted %d times, because of: %s.", f.Restarts, clip(f.Failure))
+		whole.Cause, whole.Sentence = Failures, fmt.Sprintf("The job fails again and again, and has restarted %d times, because of: %s.", f.Restarts, firstLine(f.Failure))
 		whole.Metric, whole.Value, whole.Since = "numRestarts", float64(f.Restarts), f.FailedAt
 	case f.Status != core.JobRunning:
 		whole.Cause, whole.Sentence = Starting, fmt.Sprintf("The job does not run yet: it is %s.", f.Status)
@@ -163,14 +164,13 @@ func starting(f *Facts) (Finding, bool) {
 	return found, true
 }
 
-// clip keeps the first line of a text, if that is short.
-func clip(s string) string {
-	for i, r := range s {
-		if r == '\n' || i >= 300 {
-			return s[:i] + " …"
-		}
+// firstLine returns the start of the first line of s.
+func firstLine(s string) string {
+	line, _, _ := strings.Cut(clip.Prefix(s, 300), "\n")
+	if line != s {
+		line += " …"
 	}
-	return s
+	return line
 }
 
 // bottleneck explains why a vertex holds others back.
@@ -317,7 +317,7 @@ func stuck(f *Facts) (Finding, bool) {
 	case f.Checkpoint != nil && f.Checkpoint.Failed != "":
 		return Finding{}, false // why the last one failed says more
 	case f.Blocked != "":
-		found.Sentence = fmt.Sprintf("No checkpoint begins, so what sinks commit with them is not seen: %s.", clip(f.Blocked))
+		found.Sentence = fmt.Sprintf("No checkpoint begins, so what sinks commit with them is not seen: %s.", firstLine(f.Blocked))
 	case p != nil && p.Duration >= min(max(p.Interval, leastStuck.Milliseconds()), mostStuck.Milliseconds()):
 		found.Value, found.Since = 1, p.Trigger
 		found.Sentence = fmt.Sprintf("Checkpoint %d has been under way for %s, and what sinks commit with it is not seen before it is complete: it waits for %s.",
@@ -339,7 +339,7 @@ func checkpoint(f *Facts) (Finding, bool) {
 	switch {
 	case c.Failed != "":
 		found.Cause, found.Vertex, found.Subtask, found.Metric = CheckpointFailure, -1, -1, "numberOfFailedCheckpoints"
-		found.Sentence = fmt.Sprintf("Checkpoints fail, so what sinks commit with them is not seen: %s.", clip(c.Failed))
+		found.Sentence = fmt.Sprintf("Checkpoints fail, so what sinks commit with them is not seen: %s.", firstLine(c.Failed))
 	case w.Vertex >= 0 && w.Writing > w.Waiting && w.Writing >= max(longWrite.Milliseconds(), c.Interval/2):
 		found.Cause = CheckpointIO
 		found.Sentence = fmt.Sprintf("Checkpoint %d has taken %s, because subtask %d of %s needed %s to write %.1f MB.", c.ID, millis(c.Duration), w.Subtask,

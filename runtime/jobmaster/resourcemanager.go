@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/slots"
@@ -141,7 +142,7 @@ func (r *resourceManager) send() {
 			r.send()
 		case core.KindOf(err) == core.Unavailable && r.retries < 3:
 			r.changed = true
-			wait := 100 * time.Millisecond << r.retries
+			wait := retry.Delay(100*time.Millisecond, time.Second, r.retries)
 			r.retries++
 			m.ep.After(wait, r.send)
 		default: // it does not know this JobMaster, or does not answer any more

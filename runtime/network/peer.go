@@ -7,12 +7,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"time"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/frame"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // peer is another worker of the job, by its data address.
@@ -112,7 +112,7 @@ const (
 // dial connects to p until there is a connection, its own or the peer's. It ends with the Network.
 func (n *Network) dial(p *peer) {
 	deadline := time.Now().Add(n.cfg.ConnectTimeout)
-	backoff := firstBackoff
+	backoff := retry.NewBackoff(firstBackoff, maxBackoff).WithJitter()
 	for {
 		err := n.dialOnce(p)
 		n.mu.Lock()
@@ -133,13 +133,7 @@ func (n *Network) dial(p *peer) {
 			n.giveUp(p, core.E("connect to producers on worker", core.Unavailable, p.address, err))
 			return
 		}
-		wait := time.NewTimer(backoff/2 + rand.N(backoff/2))
-		select {
-		case <-wait.C:
-		case <-n.ctx.Done():
-			wait.Stop()
-		}
-		backoff = min(2*backoff, maxBackoff)
+		_ = backoff.Wait(n.ctx) // the next attempt reports the end of the context
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
@@ -30,20 +31,17 @@ func Follow(ctx context.Context, r Registry, kind pb.RegistryKind, below string,
 	if err := changed(difference(kind, nil, entries, revision)); err != nil {
 		return err
 	}
-	for pause := retryPause; ; {
+	backoff := retry.NewBackoff(retryPause, retryMost)
+	for {
 		answer, err := r.Watch(ctx, &pb.WatchEntriesRequest{Kind: kind, Below: below, After: revision, WaitMillis: followWait.Milliseconds()})
 		if err != nil {
 			if core.KindOf(err) != core.Unavailable || ctx.Err() != nil {
 				return err
 			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-			}
-			pause = min(2*pause, retryMost)
+			_ = backoff.Wait(ctx) // the next Watch reports the end of the context
 			continue
 		}
-		pause = retryPause
+		backoff.Reset()
 		var news []*pb.RegistryEntry
 		if answer.GetCompacted() {
 			news = difference(kind, there, answer.GetEntries(), answer.GetRevision())

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
@@ -121,7 +122,7 @@ func (r *Retrieval) ask(addresses []string) {
 // follow asks one member until ctx ends.
 func (r *Retrieval) follow(ctx context.Context, address string, s *retrievalSource) {
 	member := r.service.Registry(rpc.Address{Server: address, Endpoint: EndpointName})
-	known, pause := int64(0), retrievalPause
+	known, backoff := int64(0), retry.NewBackoff(retrievalPause, retrievalMost)
 	for ctx.Err() == nil {
 		asked := time.Now()
 		call, cancel := context.WithTimeout(ctx, retrievalWait+retrievalGrace)
@@ -144,16 +145,10 @@ func (r *Retrieval) follow(ctx context.Context, address string, s *retrievalSour
 		}
 		// A member that answers at once without news is asked again after a pause, too.
 		if err == nil && (known != before || time.Since(asked) > retrievalMost) {
-			pause = retrievalPause
+			backoff.Reset()
 			continue
 		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		}
-		timer.Stop()
-		pause = min(2*pause, retrievalMost)
+		_ = backoff.Wait(ctx) // the loop ends with the context
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/clip"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/driver"
@@ -224,7 +225,7 @@ func (rm *ResourceManager) workerExited(id core.ResourceID, cause error) {
 func (rm *ResourceManager) RegisterTaskExecutor(ctx context.Context, in *pb.RegisterTaskExecutorRequest) (*pb.RegisterTaskExecutorResponse, error) {
 	id := core.ResourceID(in.GetResourceId())
 	if err := checkRegistration(in); err != nil {
-		return nil, core.E("register TaskExecutor", core.Invalid, clip(in.GetResourceId()), err)
+		return nil, core.E("register TaskExecutor", core.Invalid, clip.Name(in.GetResourceId()), err)
 	}
 	return rpc.Call(ctx, rm.endpoint, func() (*pb.RegisterTaskExecutorResponse, error) {
 		tm := &taskManager{
@@ -269,13 +270,6 @@ func checkRegistration(in *pb.RegisterTaskExecutorRequest) error {
 		return fmt.Errorf("%d slots: want at most %d", in.GetSlots(), maxSlotsPerTM)
 	}
 	return nil
-}
-
-func clip(s string) string {
-	if len(s) > 64 {
-		return s[:64] + "..."
-	}
-	return s
 }
 
 func (rm *ResourceManager) heartbeatTimes() (interval, timeout time.Duration) {
@@ -335,7 +329,7 @@ func (rm *ResourceManager) registered(op, id string, instance []byte) (*taskMana
 		if why := rm.gone[core.ResourceID(id)]; tm == nil && why != "" {
 			err = fmt.Errorf("%w: %s", err, why)
 		}
-		return nil, core.E(op, core.NotFound, clip(id), err)
+		return nil, core.E(op, core.NotFound, clip.Name(id), err)
 	}
 	return tm, nil
 }
@@ -344,7 +338,7 @@ func (rm *ResourceManager) registered(op, id string, instance []byte) (*taskMana
 func (rm *ResourceManager) NotifySlotAvailable(ctx context.Context, in *pb.NotifySlotAvailableRequest) (*pb.NotifySlotAvailableResponse, error) {
 	alloc, err := core.AllocationIDFromBytes(in.GetAllocationId())
 	if err != nil {
-		return nil, core.E("notify slot available", core.Invalid, clip(in.GetResourceId()), err)
+		return nil, core.E("notify slot available", core.Invalid, clip.Name(in.GetResourceId()), err)
 	}
 	return rpc.Call(ctx, rm.endpoint, func() (*pb.NotifySlotAvailableResponse, error) {
 		tm, err := rm.registered("notify slot available", in.GetResourceId(), in.GetInstanceId())
@@ -360,7 +354,7 @@ func (rm *ResourceManager) NotifySlotAvailable(ctx context.Context, in *pb.Notif
 // DisconnectTaskExecutor ends a registration in good order.
 func (rm *ResourceManager) DisconnectTaskExecutor(ctx context.Context, in *pb.DisconnectTaskExecutorRequest) (*pb.DisconnectTaskExecutorResponse, error) {
 	return rpc.Call(ctx, rm.endpoint, func() (*pb.DisconnectTaskExecutorResponse, error) {
-		rm.dropTaskManager(core.ResourceID(in.GetResourceId()), "it disconnected: "+clip(in.GetCause()), false)
+		rm.dropTaskManager(core.ResourceID(in.GetResourceId()), "it disconnected: "+clip.Name(in.GetCause()), false)
 		return &pb.DisconnectTaskExecutorResponse{}, nil
 	})
 }
@@ -519,7 +513,7 @@ func (rm *ResourceManager) DisconnectJobMaster(ctx context.Context, in *pb.Disco
 		if _, err := rm.jobOf("disconnect JobMaster", id, in.GetJobMasterToken()); err != nil {
 			return nil, err
 		}
-		rm.dropJob(id, "it disconnected, job status "+clip(in.GetJobStatus()))
+		rm.dropJob(id, "it disconnected, job status "+clip.Name(in.GetJobStatus()))
 		return &pb.DisconnectJobMasterResponse{}, nil
 	})
 }
@@ -600,7 +594,7 @@ func reportFromProto(id core.ResourceID, in *pb.SlotReport) ([]slots.SlotReport,
 	for _, s := range in.GetSlots() {
 		n := s.GetSlot().GetNumber()
 		if owner := s.GetSlot().GetResourceId(); owner != string(id) || n < 0 || seen[n] {
-			return nil, fmt.Errorf("it lists slot %d of %s, which is foreign, negative or listed before", n, clip(owner))
+			return nil, fmt.Errorf("it lists slot %d of %s, which is foreign, negative or listed before", n, clip.Name(owner))
 		}
 		seen[n] = true
 		r := slots.SlotReport{Number: int(n), Profile: profileFromProto(s.GetProfile())}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/slots"
@@ -198,11 +199,5 @@ func (t *TaskExecutor) ShutDown(ctx context.Context, in *pb.ShutDownRequest) (*p
 
 // backoff is the wait before the n-th repetition, n from 0.
 func (t *TaskExecutor) backoff(n int) time.Duration {
-	d := t.cfg.RetryMin
-	for range n {
-		if d *= 2; d >= t.cfg.RetryMax {
-			return t.cfg.RetryMax
-		}
-	}
-	return d
+	return retry.Delay(t.cfg.RetryMin, t.cfg.RetryMax, n)
 }

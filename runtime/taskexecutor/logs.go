@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/clip"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/worker"
@@ -55,11 +56,11 @@ func (t *TaskExecutor) ReadLog(ctx context.Context, in *pb.ReadLogRequest, chunk
 		return core.E(op, core.NotFound, in.GetName(), errors.New("this TaskManager writes no such file"))
 	}
 	if in.GetOffset() < 0 || in.GetLimit() < 0 {
-		return core.E(op, core.Invalid, clip(name, 64), fmt.Errorf("offset %d, limit %d: want none negative", in.GetOffset(), in.GetLimit()))
+		return core.E(op, core.Invalid, clip.Name(name), fmt.Errorf("offset %d, limit %d: want none negative", in.GetOffset(), in.GetLimit()))
 	}
 	root, err := os.OpenRoot(t.cfg.LogDir)
 	if err != nil {
-		return core.E(op, core.Internal, clip(name, 64), err)
+		return core.E(op, core.Internal, clip.Name(name), err)
 	}
 	defer root.Close()
 	// Only files directly in the directory are logs: a link is not, wherever it points.
@@ -68,11 +69,11 @@ func (t *TaskExecutor) ReadLog(ctx context.Context, in *pb.ReadLogRequest, chunk
 		if err == nil || !errors.Is(err, fs.ErrNotExist) {
 			err = fs.ErrNotExist // say no more than that
 		}
-		return core.E(op, core.NotFound, clip(name, 64), err)
+		return core.E(op, core.NotFound, clip.Name(name), err)
 	}
 	f, err := root.Open(name)
 	if err != nil {
-		return core.E(op, core.Internal, clip(name, 64), err)
+		return core.E(op, core.Internal, clip.Name(name), err)
 	}
 	defer f.Close()
 	limit := in.GetLimit()
@@ -83,7 +84,7 @@ func (t *TaskExecutor) ReadLog(ctx context.Context, in *pb.ReadLogRequest, chunk
 	buf := make([]byte, logChunk)
 	for {
 		if ctx.Err() != nil {
-			return rpc.ContextError(ctx, op, clip(name, 64))
+			return rpc.ContextError(ctx, op, clip.Name(name))
 		}
 		n, err := r.Read(buf)
 		if n > 0 {
@@ -96,7 +97,7 @@ func (t *TaskExecutor) ReadLog(ctx context.Context, in *pb.ReadLogRequest, chunk
 			return nil
 		}
 		if err != nil {
-			return core.E(op, core.Internal, clip(name, 64), err)
+			return core.E(op, core.Internal, clip.Name(name), err)
 		}
 	}
 }

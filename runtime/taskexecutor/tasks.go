@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/clip"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/registry"
@@ -438,7 +438,7 @@ func (t *TaskExecutor) overdue(j *job, a *attempt) {
 		}
 		cause := core.E("cancel task", core.UserCode, a.id.String(),
 			fmt.Errorf("it did not end within %s (task.cancellation.timeout), so its worker was killed", t.cfg.CancellationTimeout))
-		t.log.Error("killing a worker whose task ignores its cancellation", keyJob, j.id, keyAttempt, a.id, "stacks", clip(stacks, maxLoggedStacks))
+		t.log.Error("killing a worker whose task ignores its cancellation", keyJob, j.id, keyAttempt, a.id, "stacks", clip.Text(stacks, maxLoggedStacks))
 		if j.worker == w {
 			j.worker = nil // what is deployed from now on gets a new one
 		}
@@ -451,13 +451,6 @@ const (
 	stacksTimeout   = 5 * time.Second
 	maxLoggedStacks = 256 << 10
 )
-
-func clip(s string, limit int) string {
-	if len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + fmt.Sprintf("\n... %d bytes more", len(s)-limit)
-}
 
 // DeliverOperatorEvents implements rpc.TaskExecutorGateway. Events for attempts that are over are dropped.
 func (t *TaskExecutor) DeliverOperatorEvents(ctx context.Context, in *pb.DeliverOperatorEventsRequest) (*pb.DeliverOperatorEventsResponse, error) {

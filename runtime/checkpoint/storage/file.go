@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/flink-go/flink-go/internal/fsync"
 )
 
 // Folders and files are for their owner only.
@@ -86,7 +88,7 @@ func makeDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	return syncAndClose(up)
+	return fsync.Close(up)
 }
 
 func makeDirIn(root *os.Root, dir string) error {
@@ -105,22 +107,7 @@ func makeDirIn(root *os.Root, dir string) error {
 	if err := root.Mkdir(dir, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return syncDir(root, path.Dir(dir))
-}
-
-func syncDir(root *os.Root, dir string) error {
-	d, err := root.Open(dir)
-	if err != nil {
-		return err
-	}
-	return syncAndClose(d)
-}
-
-func syncAndClose(f *os.File) error {
-	if err := f.Sync(); err != nil {
-		return errors.Join(err, f.Close())
-	}
-	return f.Close()
+	return fsync.DirIn(root, path.Dir(dir))
 }
 
 type fileWriter struct {
@@ -164,7 +151,7 @@ func (w *fileWriter) publish() error {
 	}
 	f := w.file
 	w.file = nil
-	if err := syncAndClose(f); err != nil {
+	if err := fsync.Close(f); err != nil {
 		return err
 	}
 	// A link, unlike a rename, never replaces a file.
@@ -178,7 +165,7 @@ func (w *fileWriter) publish() error {
 	if err := w.root.Remove(w.tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return errors.Join(err, w.root.Remove(w.name))
 	}
-	if err := syncDir(w.root, path.Dir(w.name)); err != nil {
+	if err := fsync.DirIn(w.root, path.Dir(w.name)); err != nil {
 		// Whether the name is durable is unknown, and another sync would not tell.
 		return errors.Join(err, w.root.Remove(w.name))
 	}

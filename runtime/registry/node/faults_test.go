@@ -16,10 +16,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/registry"
-	"github.com/hashicorp/raft"
 )
 
 // eventually waits until what has to come is there.
@@ -174,7 +176,7 @@ func TestR05_OneWayLossChangesTheLeaderOnce(t *testing.T) {
 			next := g.leader(old.cfg.ID)
 			for i := range 20 {
 				mustCommit(t, next, put("a", fmt.Sprint(i)))
-				_ = pause(t.Context(), 20*time.Millisecond)
+				_ = retry.Sleep(t.Context(), 20*time.Millisecond)
 			}
 			g.wires.part(old.cfg.ID, g.ids(), false)
 			g.leader()
@@ -262,7 +264,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			if err = at.ChangeMembers(within(t), c); core.KindOf(err) != core.Unavailable {
 				return err
 			}
-			_ = pause(t.Context(), 50*time.Millisecond)
+			_ = retry.Sleep(t.Context(), 50*time.Millisecond)
 		}
 		return err
 	}

@@ -11,9 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/flink-go/flink-go/core"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // A group is founded once, by the peer with the lowest id, and only when all peers say that they have never been members of one. So
@@ -110,7 +112,8 @@ func (n *Node) isMember() bool {
 func (n *Node) foundTogether() {
 	peers := slices.SortedFunc(slices.Values(n.cfg.Peers), func(a, b Peer) int { return strings.Compare(a.ID, b.ID) })
 	founder := peers[0].ID == n.cfg.ID
-	for wait := foundPause; !n.isMember(); wait = min(2*wait, foundMost) {
+	backoff := retry.NewBackoff(foundPause, foundMost)
+	for !n.isMember() {
 		servers, problem := n.survey(peers)
 		if problem == "" && founder {
 			err := n.wait(n.ctx, func() raft.Future { return n.raft.Load().BootstrapCluster(raft.Configuration{Servers: servers}) })
@@ -122,7 +125,7 @@ func (n *Node) foundTogether() {
 			}
 		}
 		n.explain(problem)
-		if pause(n.ctx, wait) != nil {
+		if backoff.Wait(n.ctx) != nil {
 			return
 		}
 	}

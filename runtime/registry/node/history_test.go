@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/registry"
 	"github.com/flink-go/flink-go/runtime/registry/registrytest"
@@ -32,7 +33,7 @@ func (s *swapped) node() (*Node, error) {
 func (s *swapped) Commit(ctx context.Context, c *pb.RegistryCommand) (int64, error) {
 	n, err := s.node()
 	if err != nil {
-		_ = pause(ctx, 10*time.Millisecond)
+		_ = retry.Sleep(ctx, 10*time.Millisecond)
 		return 0, err
 	}
 	return n.Commit(ctx, c)
@@ -41,7 +42,7 @@ func (s *swapped) Commit(ctx context.Context, c *pb.RegistryCommand) (int64, err
 func (s *swapped) Read(ctx context.Context, in *pb.ReadEntriesRequest) ([]*pb.RegistryEntry, int64, error) {
 	n, err := s.node()
 	if err != nil {
-		_ = pause(ctx, 10*time.Millisecond)
+		_ = retry.Sleep(ctx, 10*time.Millisecond)
 		return nil, 0, err
 	}
 	return n.Read(ctx, in)
@@ -50,7 +51,7 @@ func (s *swapped) Read(ctx context.Context, in *pb.ReadEntriesRequest) ([]*pb.Re
 func (s *swapped) Watch(ctx context.Context, in *pb.WatchEntriesRequest) (*pb.WatchEntriesResponse, error) {
 	n, err := s.node()
 	if err != nil {
-		_ = pause(ctx, 10*time.Millisecond)
+		_ = retry.Sleep(ctx, 10*time.Millisecond)
 		return nil, err
 	}
 	return n.Watch(ctx, in)
@@ -108,19 +109,19 @@ func TestR14_HistoriesAreLinearizable(t *testing.T) {
 		switch random.IntN(6) {
 		case 0, 1:
 			g.kill(id)
-			_ = pause(ctx, lasts)
+			_ = retry.Sleep(ctx, lasts)
 			g.start(id, nil)
 		case 2: // all at once: what was confirmed is on their disks
 			for _, id := range g.ids() {
 				g.kill(id)
 			}
-			_ = pause(ctx, lasts)
+			_ = retry.Sleep(ctx, lasts)
 			for _, id := range g.ids() {
 				g.start(id, nil)
 			}
 		case 3:
 			g.wires.part(id, g.ids(), true)
-			_ = pause(ctx, lasts)
+			_ = retry.Sleep(ctx, lasts)
 			g.wires.part(id, g.ids(), false)
 		case 4:
 			for _, other := range g.ids() {
@@ -128,18 +129,18 @@ func TestR14_HistoriesAreLinearizable(t *testing.T) {
 					g.wires.set(id, other, true)
 				}
 			}
-			_ = pause(ctx, lasts)
+			_ = retry.Sleep(ctx, lasts)
 			g.wires.part(id, g.ids(), false)
 		default:
 			resign, done := context.WithTimeout(ctx, time.Second)
 			_ = g.nodes[id].Resign(resign, "") // nobody else may be able to
 			done()
 		}
-		_ = pause(ctx, time.Duration(random.IntN(500))*time.Millisecond)
+		_ = retry.Sleep(ctx, time.Duration(random.IntN(500))*time.Millisecond)
 	}
 	g.leader()
 	eventually(t, "clients have had enough answers", h.Enough) // on a slow machine that may need time without faults
-	_ = pause(ctx, 100*time.Millisecond)
+	_ = retry.Sleep(ctx, 100*time.Millisecond)
 	cancel()
 	clients.Wait()
 	for _, id := range g.ids() {

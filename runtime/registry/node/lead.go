@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/flink-go/flink-go/core"
-	pb "github.com/flink-go/flink-go/rpc/proto"
-	"github.com/flink-go/flink-go/runtime/registry"
 	"github.com/hashicorp/raft"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/registry"
 )
 
 // session is the leader session of this member; its zero value is none.
@@ -71,7 +73,7 @@ func (n *Node) lead() {
 			continue
 		}
 		failures++
-		wait := min(leadPause<<min(failures-1, 10), leadMost)
+		wait := retry.Delay(leadPause, leadMost, failures-1)
 		n.cfg.Log.Error("this JobManager was elected and cannot lead", "err", err, "again", wait)
 		n.explain(fmt.Sprintf("JobManager %s was elected and cannot lead: %v", n.cfg.ID, err))
 		elected = n.standBack(wait)
@@ -233,7 +235,7 @@ func (n *Node) cannotReadSnapshots(cause error) {
 		if err != nil && n.ctx.Err() == nil {
 			n.cfg.Log.Error("no new snapshot of the registry could be written", "dir", n.cfg.Dir, "err", err)
 		}
-		_ = pause(n.ctx, time.Second) // not more often
+		_ = retry.Sleep(n.ctx, time.Second) // not more often
 	})
 }
 
@@ -256,7 +258,7 @@ func (n *Node) announce() {
 		if _, err := n.Commit(n.ctx, cmd); err == nil {
 			return
 		}
-		if pause(n.ctx, leadPause) != nil {
+		if retry.Sleep(n.ctx, leadPause) != nil {
 			return
 		}
 	}

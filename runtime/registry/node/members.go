@@ -9,11 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/registry"
-	"github.com/hashicorp/raft"
 )
 
 const (
@@ -165,7 +167,7 @@ func (n *Node) promote(ctx context.Context, s raft.Server) error {
 		if err == nil && who.Applied+closeEnough >= r.LastIndex() {
 			return n.raftChange(ctx, "add member", id, func(r *raft.Raft) raft.Future { return r.AddVoter(s.ID, s.Address, 0, changeTimeout) })
 		}
-		if pause(ctx, catchUpPause) != nil {
+		if retry.Sleep(ctx, catchUpPause) != nil {
 			return core.E("add member", core.Unavailable, id, fmt.Errorf("it is a member without a vote, since it is %d of %d entries behind (%w): repeat the command", r.LastIndex()-min(who.Applied, r.LastIndex()), r.LastIndex(), context.Cause(ctx)))
 		}
 	}

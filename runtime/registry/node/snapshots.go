@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/flink-go/flink-go/internal/fsync"
 )
 
 // snapshots is Raft's store of snapshots, which are in files with checksums of their own. It says when they cannot be read: a leader
@@ -68,7 +70,7 @@ func (s *sinkOf) Close() error {
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
-	if err := syncDir(s.store.dir); err != nil { // the store may have made its directory anew; the log is cut off after this
+	if err := fsync.Dir(s.store.dir); err != nil { // the store may have made its directory anew; the log is cut off after this
 		return err
 	}
 	s.store.mu.Lock()
@@ -96,18 +98,10 @@ func makeDir(dir string) (settle func() error, err error) {
 	}
 	return func() error {
 		for _, d := range changed {
-			if err := syncDir(d); err != nil {
+			if err := fsync.Dir(d); err != nil {
 				return err
 			}
 		}
 		return nil
 	}, nil
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -15,9 +15,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/certs"
-	"github.com/hashicorp/raft"
+	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // What a connection begins with: a magic number, then a greeting and its answer, each a length and JSON. Nothing is decoded, and
@@ -88,21 +91,19 @@ func (s *streams) start() { s.wg.Go(s.acceptAll) }
 
 // acceptAll ends with the listener.
 func (s *streams) acceptAll() {
-	pause := 5 * time.Millisecond
+	backoff := retry.NewBackoff(5*time.Millisecond, time.Second)
 	for s.ctx.Err() == nil {
 		conn, err := s.listener.Accept()
 		if err != nil {
 			if s.ctx.Err() == nil && !errors.Is(err, net.ErrClosed) {
 				s.log.Warn("the registry's port accepts nothing for a moment", "address", s.address, "err", err)
 			}
-			select {
-			case <-s.ctx.Done():
-			case <-time.After(pause):
+			if backoff.Wait(s.ctx) != nil {
+				return
 			}
-			pause = min(2*pause, time.Second)
 			continue
 		}
-		pause = 5 * time.Millisecond
+		backoff.Reset()
 		if !s.track(conn, true) {
 			continue
 		}
@@ -212,11 +213,11 @@ func (s *streams) welcome(raw net.Conn) (net.Conn, error) {
 	case unproven != nil:
 		me = identity{Problem: unproven.Error()}
 	case g.Cluster != s.cluster:
-		me = identity{Problem: fmt.Sprintf("this is a JobManager of cluster %q, not of %q", s.cluster, clip(g.Cluster))}
+		me = identity{Problem: fmt.Sprintf("this is a JobManager of cluster %q, not of %q", s.cluster, clip.Name(g.Cluster))}
 	case g.Ask && g.To != me.ID && g.To != "":
-		me.Problem = fmt.Sprintf("this is JobManager %s, not %s", me.ID, clip(g.To))
+		me.Problem = fmt.Sprintf("this is JobManager %s, not %s", me.ID, clip.Name(g.To))
 	case !g.Ask && g.To != s.server:
-		me.Problem = fmt.Sprintf("this is %s, not %s", s.server, clip(g.To))
+		me.Problem = fmt.Sprintf("this is %s, not %s", s.server, clip.Name(g.To))
 	}
 	if err := send(conn, me); err != nil {
 		return nil, err
@@ -231,13 +232,6 @@ func (s *streams) welcome(raw net.Conn) (net.Conn, error) {
 	s.conns[raw] = raft.ServerID(g.From)
 	s.mu.Unlock()
 	return conn, conn.SetDeadline(time.Time{})
-}
-
-func clip(s string) string {
-	if len(s) > 64 {
-		return s[:64] + "..."
-	}
-	return s
 }
 
 func send(w io.Writer, v any) error {
@@ -328,7 +322,7 @@ func identified(conn net.Conn, server raft.ServerID) error {
 	id, _ := memberOf(server)
 	who, err := certs.PeerOf(over.ConnectionState())
 	if err == nil && who.ID != id {
-		err = fmt.Errorf("JobManager %s shows the certificate of %s", clip(id), who)
+		err = fmt.Errorf("JobManager %s shows the certificate of %s", clip.Name(id), who)
 	}
 	return err
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // Raft's followers miss a leader after one to two heartbeats, which must not be short: a busy machine is no reason for an election. But
@@ -75,7 +77,7 @@ func (n *Node) gone(leader raft.ServerID) bool {
 		if n.refused(leader) && !n.heard(leader) {
 			return true
 		}
-		if pause(n.ctx, askGonePause<<try) != nil {
+		if retry.Sleep(n.ctx, retry.Delay(askGonePause, time.Second, try)) != nil {
 			break
 		}
 	}
@@ -115,11 +117,11 @@ func (n *Node) heard(leader raft.ServerID) bool {
 func (n *Node) succeedTo(m missed, turn int) {
 	r := n.raft.Load()
 	for until := time.Now().Add(time.Duration(turn) * n.cfg.Heartbeat / 4); r.CurrentTerm() == m.term && time.Now().Before(until); {
-		if pause(n.ctx, askGonePause) != nil {
+		if retry.Sleep(n.ctx, askGonePause) != nil {
 			return
 		}
 	}
-	if r.CurrentTerm() != m.term && pause(n.ctx, n.cfg.Heartbeat/20) != nil {
+	if r.CurrentTerm() != m.term && retry.Sleep(n.ctx, n.cfg.Heartbeat/20) != nil {
 		return
 	}
 	_ = n.wait(n.ctx, func() raft.Future { return r.VerifyLeader() }) // answered when Raft is done with what it does now: a vote

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 const (
@@ -188,7 +189,7 @@ func (s *nudges) send(id raft.ServerID, d *nudge) {
 			if done, err := s.once(id, index, term, address); done || err != nil {
 				break
 			}
-			if pause(n.ctx, nudgePause<<try) != nil {
+			if retry.Sleep(n.ctx, retry.Delay(nudgePause, time.Second, try)) != nil {
 				return
 			}
 		}
@@ -209,16 +210,4 @@ func (s *nudges) once(id raft.ServerID, index, term uint64, address raft.ServerA
 		return false, fmt.Errorf("tell %s that entry %d is committed: %w", id, index, err)
 	}
 	return answer.Success || answer.Term > term, nil
-}
-
-// pause waits; the error is that of ctx.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -17,9 +17,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"gocloud.dev/blob"
 	"gocloud.dev/gcerrors"
+
+	"github.com/flink-go/flink-go/internal/retry"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
 
 const (
@@ -154,29 +156,24 @@ func translate(ctx context.Context, err error) error {
 	return err
 }
 
-// retry repeats a request that has no effect when it is repeated.
-func retry(ctx context.Context, request func() error) error {
-	wait := firstWait
+// withRetries repeats a request that has no effect when it is repeated.
+func withRetries(ctx context.Context, request func() error) error {
+	backoff := retry.NewBackoff(firstWait, time.Minute)
 	for n := 1; ; n++ {
 		err := translate(ctx, request())
 		passing := err != nil && ctx.Err() == nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission)
 		if !passing || n == attempts {
 			return err
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if backoff.Wait(ctx) != nil {
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
 		}
-		wait *= 2
 	}
 }
 
 func (s *store) Open(ctx context.Context, name string) (storage.Reader, error) {
 	r := &reader{ctx: ctx, bucket: s.bucket, key: s.key(name)}
-	err := retry(ctx, func() error {
+	err := withRetries(ctx, func() error {
 		a, err := s.bucket.Attributes(ctx, r.key)
 		if err == nil {
 			r.size = a.Size
@@ -205,7 +202,7 @@ func (r *reader) ReadAt(b []byte, off int64) (n int, err error) {
 		return 0, io.EOF
 	}
 	want := b[:min(int64(len(b)), r.size-off)]
-	err = retry(r.ctx, func() error {
+	err = withRetries(r.ctx, func() error {
 		in, err := r.bucket.NewRangeReader(r.ctx, r.key, off, int64(len(want)), nil)
 		if err != nil {
 			return err
@@ -220,7 +217,7 @@ func (r *reader) ReadAt(b []byte, off int64) (n int, err error) {
 }
 
 func (s *store) Delete(ctx context.Context, name string) error {
-	return retry(ctx, func() error { return s.bucket.Delete(ctx, s.key(name)) })
+	return withRetries(ctx, func() error { return s.bucket.Delete(ctx, s.key(name)) })
 }
 
 func (s *store) List(ctx context.Context, dir string) (entries []storage.Entry, err error) {
@@ -228,7 +225,7 @@ func (s *store) List(ctx context.Context, dir string) (entries []storage.Entry, 
 	if prefix == "./" || prefix == "/" {
 		prefix = ""
 	}
-	err = retry(ctx, func() error {
+	err = withRetries(ctx, func() error {
 		entries = entries[:0]
 		list := s.bucket.List(&blob.ListOptions{Prefix: prefix, Delimiter: "/"})
 		for {

@@ -24,6 +24,8 @@ import (
 
 	"github.com/colinmarc/hdfs/v2"
 	"github.com/colinmarc/hdfs/v2/hadoopconf"
+
+	"github.com/flink-go/flink-go/internal/retry"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
 
@@ -216,7 +218,7 @@ func (w *writer) publish() error {
 	if w.session.ctx.Err() != nil {
 		return context.Cause(w.session.ctx)
 	}
-	wait := completeWait
+	backoff := retry.NewBackoff(completeWait, maxCompleteWait)
 	for {
 		err := w.file.Close()
 		if err == nil {
@@ -225,14 +227,9 @@ func (w *writer) publish() error {
 		if !hdfs.IsErrReplicating(err) {
 			return err
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-timer.C:
-		case <-w.session.ctx.Done():
-			timer.Stop()
+		if backoff.Wait(w.session.ctx) != nil {
 			return err
 		}
-		wait = min(wait*2, maxCompleteWait)
 	}
 	// The library's rename replaces what is there. Names are random or of one owner, so nobody comes in between.
 	_, err := w.session.Stat(w.name)
