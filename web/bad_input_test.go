@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"debug/elf"
-	"errors"
 	"fmt"
 	"io"
 	"mime/multipart"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/jobcheck"
 )
 
 // TestB21_Bodies: a JSON body that is wrong costs its sender a 400 that says where.
@@ -480,10 +480,11 @@ func TestB35_Graphs(t *testing.T) {
 	request := `{"executionPlanFileName":"g.json","jobJarFileNames":["p"]}`
 	octets := "application/octet-stream"
 	f.server.cfg.Check = func(g *graph.JobGraph) error {
-		if g.Vertices[0].Parallelism > 1000 {
-			return errors.New("parallelism 2000 is above max parallelism")
+		// The fixture's graph is only a sketch, so each case takes the validator's verdict on what it changes.
+		if g.Version != graph.FormatVersion || g.ID == (core.JobID{}) {
+			return jobcheck.Submission(g, jobcheck.Limits{})
 		}
-		return nil
+		return jobcheck.Topology(g)
 	}
 	for name, c := range map[string]struct {
 		form     *form
@@ -498,7 +499,7 @@ func TestB35_Graphs(t *testing.T) {
 			"written in Go"},
 		"null graph":   {newForm().add("request", "", "", request).add("file_0", "g.json", "application/json", "null"), "format version 0"},
 		"version":      {withGraph(request, good(), func(g *graph.JobGraph) { g.Version = 99 }, self), "format version 99, this JobManager reads version 1"},
-		"no id":        {withGraph(request, good(), func(g *graph.JobGraph) { g.ID = core.JobID{} }, self), "id is missing"},
+		"no id":        {withGraph(request, good(), func(g *graph.JobGraph) { g.ID = core.JobID{} }, self), "no job id"},
 		"no vertices":  {withGraph(request, good(), func(g *graph.JobGraph) { g.Vertices = nil }, self), "no vertices"},
 		"no program":   {withGraph(request, good(), func(g *graph.JobGraph) { g.Program.Blob = core.BlobKey{} }, ""), "program.blob is missing"},
 		"other binary": {withGraph(request, good(), func(g *graph.JobGraph) { g.Program.Blob[0]++ }, self), "the job graph wants"},

@@ -4,18 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
 
 	"github.com/flink-go/flink-go/api/rest"
-	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/rescale"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/scheduler"
 )
@@ -48,7 +46,7 @@ func (s *Server) rescale(ctx context.Context, q *query) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	g, err := s.replan(ctx, j.Graph, n)
+	g, err := rescale.ToParallelism(j.Graph, n, s.planner(ctx, j.Graph.Program))
 	if err != nil {
 		return nil, err
 	}
@@ -79,6 +77,9 @@ func (s *Server) rescalable(ctx context.Context, q *query) (*scheduler.ArchivedJ
 
 // goOnWith has a job go on with another graph.
 func (s *Server) goOnWith(ctx context.Context, q *query, g *graph.JobGraph, trigger string) error {
+	if err := s.checkGraph(g); err != nil {
+		return err
+	}
 	b, err := json.Marshal(g)
 	if err != nil {
 		return core.E("rescale job", core.Internal, g.ID.String(), err)
@@ -106,8 +107,7 @@ func (s *Server) requirements(ctx context.Context, q *query) (any, error) {
 	return out, nil
 }
 
-// changeRequirements rescales a job to the upper bounds of its vertices. Those that change have to agree, because a program is planned
-// under one parallelism.
+// changeRequirements rescales a job to the upper bounds of its vertices.
 func (s *Server) changeRequirements(ctx context.Context, q *query) (any, error) {
 	var want rest.ResourceRequirements
 	if err := q.body(&want); err != nil {
@@ -121,38 +121,13 @@ func (s *Server) changeRequirements(ctx context.Context, q *query) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	n := 0
-	for i := range j.Graph.Vertices {
-		v := &j.Graph.Vertices[i]
-		p, named := want[v.ID]
-		upper := p.Parallelism.Upper
-		switch {
-		case !named:
-			return nil, invalid("The requirements of vertex %s (%s) are missing: all vertices have to be named.", v.ID, show(v.Name))
-		case p.Parallelism.Lower < 1 || upper < p.Parallelism.Lower || upper > core.UpperMaxParallelism:
-			return nil, invalid("vertex %s: parallelism from %d to %d: expected a range within 1 and %d", v.ID, p.Parallelism.Lower, upper, core.UpperMaxParallelism)
-		case upper == v.Parallelism:
-		case n != 0 && n != upper:
-			return nil, invalid("vertices would have parallelism %d and %d: it is changed for all that set none themselves, to the same upperBound", n, upper)
-		default:
-			n = upper
-		}
+	bounds := make(map[core.VertexID]rescale.Bounds, len(want))
+	for id, v := range want {
+		bounds[id] = rescale.Bounds(v.Parallelism)
 	}
-	if len(want) > len(j.Graph.Vertices) {
-		return nil, invalid("The job has %d vertices, and there are requirements for %d.", len(j.Graph.Vertices), len(want))
-	}
-	if n == 0 {
-		return struct{}{}, nil // it has all that already
-	}
-	g, err := s.replan(ctx, j.Graph, n)
-	if err != nil {
-		return nil, err
-	}
-	for i := range g.Vertices {
-		if v := &g.Vertices[i]; v.Parallelism != want[v.ID].Parallelism.Upper {
-			return nil, invalid("vertex %s (%s) would have parallelism %d instead of %d: it is changed for all that set none themselves",
-				v.ID, show(v.Name), v.Parallelism, want[v.ID].Parallelism.Upper)
-		}
+	g, err := rescale.ToBounds(j.Graph, bounds, s.planner(ctx, j.Graph.Program))
+	if err != nil || g == j.Graph {
+		return struct{}{}, err
 	}
 	if err := s.goOnWith(ctx, q, g, trigger); err != nil {
 		return nil, err
@@ -160,46 +135,12 @@ func (s *Server) changeRequirements(ctx context.Context, q *query) (any, error) 
 	return struct{}{}, nil
 }
 
-// replan runs the program of a job for its graph under another parallelism, and refuses one that cannot go on with the state
-// of the job.
-func (s *Server) replan(ctx context.Context, old *graph.JobGraph, parallelism int) (*graph.JobGraph, error) {
-	settings := maps.Clone(old.Program.Settings)
-	if settings == nil {
-		settings = map[string]string{}
+// planner runs the stored program of a job for its graph.
+func (s *Server) planner(ctx context.Context, p graph.Program) rescale.Planner {
+	open := func(context.Context) (*os.File, func(), error) { return s.executableBlob(p.Blob) }
+	return func(settings map[string]string) (*graph.JobGraph, error) {
+		return s.plans.run(ctx, program{open: open, name: p.Name, args: p.Args, settings: settings})
 	}
-	settings[conf.ParallelismDefault.Key] = strconv.Itoa(parallelism)
-	g, err := s.planAgain(ctx, old, settings)
-	if err != nil {
-		return nil, err
-	}
-	if most := derivedMax(old); most > 0 && keyGroups(old, g) != nil {
-		// The number of key groups follows from the parallelism where nobody has set it, but state has the old one.
-		settings[conf.PipelineMaxParallelism.Key] = strconv.Itoa(most)
-		if parallelism > most {
-			return nil, tooMany(parallelism, most)
-		}
-		if g, err = s.planAgain(ctx, old, settings); err != nil {
-			return nil, err
-		}
-	}
-	if err := keyGroups(old, g); err != nil {
-		return nil, err
-	}
-	if g.Hash == old.Hash {
-		return nil, status(http.StatusConflict, "Job %s runs with parallelism %d already, or all of its operators set their own.", old.ID, parallelism)
-	}
-	return g, s.checkGraph(g)
-}
-
-func (s *Server) planAgain(ctx context.Context, old *graph.JobGraph, settings map[string]string) (*graph.JobGraph, error) {
-	open := func(context.Context) (*os.File, func(), error) { return s.executableBlob(old.Program.Blob) }
-	g, err := s.plans.run(ctx, program{open: open, name: old.Program.Name, args: old.Program.Args, settings: settings})
-	if err != nil {
-		return nil, err
-	}
-	g.ID, g.Program, g.Restore, g.ClientTimeout = old.ID, old.Program, graph.Restore{}, old.ClientTimeout
-	g.Program.Settings = maps.Clone(settings)
-	return g, nil
 }
 
 // executableBlob copies a stored program to a file that may be run; remove closes and deletes it.
@@ -245,37 +186,4 @@ func copyFile(from io.Reader, path string) error {
 	}
 	_, err = io.Copy(f, from)
 	return errors.Join(err, f.Close())
-}
-
-// derivedMax is the largest number of key groups of a vertex if the program left that to be derived, else 0.
-func derivedMax(g *graph.JobGraph) int {
-	if g.Config.MaxParallelism > 0 {
-		return 0
-	}
-	most := 0
-	for i := range g.Vertices {
-		most = max(most, g.Vertices[i].MaxParallelism)
-	}
-	return most
-}
-
-// keyGroups refuses a graph that cuts the state of the old one into another number of key groups.
-func keyGroups(old, g *graph.JobGraph) error {
-	for i := range g.Vertices {
-		v := &g.Vertices[i]
-		was := old.Vertex(v.ID)
-		switch {
-		case was == nil:
-		case v.Parallelism > was.MaxParallelism:
-			return tooMany(v.Parallelism, was.MaxParallelism)
-		case v.MaxParallelism != was.MaxParallelism:
-			return invalid("vertex %s would have max parallelism %d, but the state of the job has %d: set %s: %d, and start it from a savepoint",
-				show(v.Name), v.MaxParallelism, was.MaxParallelism, conf.PipelineMaxParallelism.Key, was.MaxParallelism)
-		}
-	}
-	return nil
-}
-
-func tooMany(parallelism, most int) error {
-	return invalid("%s", fmt.Sprintf("parallelism %d is above the max parallelism of the job, %d, which its state fixes", parallelism, most))
 }

@@ -262,14 +262,10 @@ func (u *upload) graph() (*graph.JobGraph, error) {
 
 // checkGraph refuses what cannot run (B-35 to B-40) before anything is stored.
 func (s *Server) checkGraph(g *graph.JobGraph) error {
-	if g.Version != graph.FormatVersion {
-		return invalid("job graph: it has format version %d, this JobManager reads version %d", g.Version, graph.FormatVersion)
-	}
-	if g.ID == (core.JobID{}) {
-		return invalid("job graph: id is missing")
-	}
-	if len(g.Vertices) == 0 {
-		return invalid("job graph: it has no vertices")
+	if s.cfg.Check != nil {
+		if err := s.cfg.Check(g); err != nil {
+			return core.E("check job graph", core.Invalid, g.ID.String(), err)
+		}
 	}
 	if g.Restore.Path != "" {
 		if err := s.checkLocation("job graph: restore.path", g.Restore.Path); err != nil {
@@ -286,12 +282,6 @@ func (s *Server) checkGraph(g *graph.JobGraph) error {
 		if err := s.checkLocation("job graph: config.checkpointing."+field, dir); err != nil {
 			return err
 		}
-	}
-	if s.cfg.Check == nil {
-		return nil
-	}
-	if err := s.cfg.Check(g); err != nil {
-		return core.E("check job graph", core.Invalid, g.ID.String(), err)
 	}
 	return nil
 }

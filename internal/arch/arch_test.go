@@ -29,7 +29,11 @@ var layers = map[string][]string{
 	"rpc/proto":      {},
 	"rpc/wire":       {"core", "internal/certs", "rpc", "rpc/proto"},
 	"slots":          {"core"},
-	"scheduler":      {"core", "graph", "slots"},
+	"scheduler":      {"core", "graph", "slots", "internal/jobcheck"},
+
+	"internal/jobcheck":     {"core", "graph"},
+	"internal/rescale":      {"core", "conf", "graph"},
+	"internal/jobmasterapi": {"core", "graph", "rpc", "rpc/proto", "scheduler", "runtime/checkpoint/storage"},
 
 	"runtime":         {},
 	"runtime/blob":    {"core", "rpc", "rpc/proto"},
@@ -60,11 +64,11 @@ var layers = map[string][]string{
 	"runtime/driver": {"core", "slots"},
 	"runtime/worker": {"core", "conf", "graph", "graph/keyed", "graph/operator", "graph/preview", "graph/snapshot", "internal/certs", "rpc", "rpc/proto", "runtime/checkpoint", "runtime/checkpoint/statefile",
 		"runtime/checkpoint/storage", "runtime/metrics", "runtime/network", "runtime/profile", "runtime/registry", "runtime/task"},
-	"runtime/dispatcher": {"core", "graph", "rpc", "rpc/proto", "scheduler", "runtime/checkpoint", "runtime/checkpoint/storage", "runtime/jobmaster",
-		"runtime/registry"},
+	"runtime/dispatcher": {"core", "graph", "rpc", "rpc/proto", "scheduler", "runtime/checkpoint", "runtime/checkpoint/storage",
+		"runtime/registry", "internal/jobcheck", "internal/jobmasterapi"},
 	"runtime/resourcemanager": {"core", "rpc", "rpc/proto", "slots", "runtime/driver"},
 	"runtime/jobmaster": {"core", "graph", "rpc", "rpc/proto", "scheduler", "slots", "runtime/checkpoint", "runtime/checkpoint/statefile",
-		"runtime/checkpoint/storage", "runtime/registry"},
+		"runtime/checkpoint/storage", "runtime/registry", "internal/jobmasterapi"},
 	"runtime/taskexecutor": {"core", "graph", "rpc", "rpc/proto", "slots", "runtime/checkpoint/storage", "runtime/registry", "runtime/worker"},
 	// The child-process implementation of the TaskExecutor's Workers.
 	"runtime/taskexecutor/process": {"core", "graph", "rpc", "rpc/proto", "internal/landlock", "runtime/blob", "runtime/registry", "runtime/taskexecutor", "runtime/worker"},
@@ -88,7 +92,7 @@ var layers = map[string][]string{
 	"connectors/netty": {"core", "graph/codec", "graph/operator", "api/stream", "api/stream/state", "internal/certs", "internal/frame", "internal/rawio"},
 	// Another store for topics, with its library.
 	"connectors/netty/zookeeper": {"core", "graph/operator", "api/stream", "connectors/netty"},
-	"web":                        {"core", "conf", "graph", "api/rest", "runtime/explain", "runtime/metrics", "runtime/metrics/jobs", "rpc", "rpc/proto", "scheduler", "runtime/blob", "runtime/registry", "internal/certs", "internal/landlock"},
+	"web":                        {"core", "conf", "graph", "api/rest", "runtime/explain", "runtime/metrics", "runtime/metrics/jobs", "rpc", "rpc/proto", "scheduler", "runtime/blob", "runtime/registry", "internal/certs", "internal/landlock", "internal/rescale"},
 	"cmd/": {"core", "conf", "graph", "graph/compat", "internal/certs", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage/all",
 		"runtime/registry", "runtime/registry/node", "cmd/internal/members", "cmd/internal/tracing", "runtime/metrics/jobs", "runtime/metrics/traces"},
 	"examples/": {"api/stream", "api/stream/state", "api/stream/window", "api/job", "connectors/", "examples/internal/result"},

@@ -17,11 +17,11 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/jobmasterapi"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
-	"github.com/flink-go/flink-go/runtime/jobmaster"
 	"github.com/flink-go/flink-go/runtime/registry"
 	"github.com/flink-go/flink-go/scheduler"
 )
@@ -52,7 +52,7 @@ type Config struct {
 	// TakeOverTimeout is how long the tasks of a job have to be reported to its new JobMaster; 0: 10 s.
 	TakeOverTimeout time.Duration
 	// CleanUp deletes what an ended job does not keep, in place of its JobMaster; it can be repeated. nil: nothing is deleted.
-	CleanUp func(ctx context.Context, job *graph.JobGraph, was *jobmaster.Recovery, end core.JobStatus) error
+	CleanUp func(ctx context.Context, job *graph.JobGraph, was *jobmasterapi.Recovery, end core.JobStatus) error
 
 	// Slots tells how many TaskManagers and slots there are; nil: none. It must watch ctx.
 	Slots func(ctx context.Context) (SlotCount, error)
@@ -63,7 +63,7 @@ type Config struct {
 	ShutDown func()
 
 	// Successor prepares the JobMaster that goes on with another graph of a job, after the one before was suspended and
-	// closed. On trial means that it keeps the checkpoints if its tasks never run. nil: that of runtime/jobmaster.
+	// closed. On trial means that it keeps the checkpoints if its tasks never run. nil: the function Successor.
 	Successor func(old JobMaster, job *graph.JobGraph, trial bool) (JobMaster, error)
 
 	// Spread returns when so many JobManagers have a program that no crash takes it away; an error refuses the job. Need brings a program

@@ -7,5 +7,5 @@
 // bounded by age, number and size.
 //
 // The package knows neither how a JobMaster is made nor where graphs are kept: runtime/cluster passes both in. Read
-// dispatcher.go first, then runner.go and archive.go; check.go says which graphs are refused.
+// dispatcher.go first, then runner.go and archive.go; internal/jobcheck validates graphs.
 package dispatcher

@@ -15,10 +15,10 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/internal/jobmasterapi"
 	"github.com/flink-go/flink-go/internal/retry"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
-	"github.com/flink-go/flink-go/runtime/jobmaster"
 	"github.com/flink-go/flink-go/runtime/registry"
 	"github.com/flink-go/flink-go/scheduler"
 )
@@ -182,7 +182,7 @@ func (d *Dispatcher) cleanUp(ctx context.Context, job *graph.JobGraph, result *p
 	}
 	backoff := retry.NewBackoff(cleanPause, cleanPauseMost)
 	for n := 1; ; n++ {
-		err := d.cfg.CleanUp(ctx, job, &jobmaster.Recovery{Job: result.GetLast(), Pointers: result.GetCheckpoints()}, end)
+		err := d.cfg.CleanUp(ctx, job, &jobmasterapi.Recovery{Job: result.GetLast(), Pointers: result.GetCheckpoints()}, end)
 		if err == nil || n == cleanTries || ctx.Err() != nil {
 			return err
 		}

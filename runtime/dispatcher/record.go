@@ -10,15 +10,16 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/jobmasterapi"
+	"github.com/flink-go/flink-go/internal/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
-	"github.com/flink-go/flink-go/runtime/jobmaster"
 	"github.com/flink-go/flink-go/runtime/registry"
 )
 
 const (
 	// tryTime is how long the registry has before somebody is told that it takes long; then it is asked again.
 	tryTime  = 5 * time.Second
-	tryPause = 100 * time.Millisecond
+	tryPause = 100 * time.Millisecond // a closed registry answers at once
 	// noteInterval bounds how often it is noted how often a job has restarted, so that one that fails all the time does not
 	// fill the log of the registry.
 	noteInterval = 10 * time.Second
@@ -45,17 +46,7 @@ func (l ledger) commit(ctx context.Context, cmd *pb.RegistryCommand, waits func(
 		case waits != nil:
 			waits(err)
 		}
-		pause(ctx)
-	}
-}
-
-// pause is between two tries: a registry that is closed answers at once.
-func pause(ctx context.Context) {
-	timer := time.NewTimer(tryPause)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
+		_ = retry.Sleep(ctx, tryPause) // the next attempt reports the end of the context
 	}
 }
 
@@ -68,7 +59,7 @@ func (l ledger) read(ctx context.Context, in *pb.ReadEntriesRequest) ([]*pb.Regi
 		if err == nil || ctx.Err() != nil || core.KindOf(err) == core.Invalid {
 			return entries, err
 		}
-		pause(ctx)
+		_ = retry.Sleep(ctx, tryPause) // the next attempt reports the end of the context
 	}
 }
 
@@ -98,7 +89,7 @@ type record struct {
 	note func(change func(*pb.RegisteredJob)) // has the entry changed at leisure; set by the Dispatcher
 }
 
-var _ jobmaster.Journal = (*record)(nil)
+var _ jobmasterapi.Journal = (*record)(nil)
 
 func newRecord(l ledger, id core.JobID, job *pb.RegisteredJob, pointers *pb.CheckpointPointers) *record {
 	return &record{ledger: l, id: id, turn: make(chan struct{}, 1), job: job, pointers: pointers}
@@ -186,7 +177,7 @@ func (r *record) reread(ctx context.Context, key *pb.RegistryKey, into proto.Mes
 }
 
 // recovery is what the next JobMaster of the job begins with.
-func (r *record) recovery(ctx context.Context) (*jobmaster.Recovery, error) {
+func (r *record) recovery(ctx context.Context) (*jobmasterapi.Recovery, error) {
 	if err := r.takeTurn(ctx, nil); err != nil {
 		return nil, err
 	}
@@ -197,7 +188,7 @@ func (r *record) recovery(ctx context.Context) (*jobmaster.Recovery, error) {
 	if err := r.refresh(ctx); err != nil {
 		return nil, err
 	}
-	return &jobmaster.Recovery{Job: proto.CloneOf(r.job), Pointers: proto.CloneOf(r.pointers)}, nil
+	return &jobmasterapi.Recovery{Job: proto.CloneOf(r.job), Pointers: proto.CloneOf(r.pointers)}, nil
 }
 
 // goesBackTo tells whether the next JobMaster of the job could start from this folder.
@@ -259,7 +250,7 @@ func (r *record) replace(cmd *pb.RegistryCommand, by ...*pb.RegistryOperation) {
 	cmd.Operations = append(by, registry.Delete(job), registry.Delete(pointers))
 }
 
-// StorePointers implements jobmaster.Journal.
+// StorePointers implements jobmasterapi.Journal.
 func (r *record) StorePointers(ctx context.Context, pointers *pb.CheckpointPointers, waits func(cause error)) error {
 	return r.do(ctx, waits, func(cmd *pb.RegistryCommand) {
 		cmd.Checks = []*pb.RegistryCheck{registry.Unchanged(registry.CheckpointsKey(r.id), r.at.pointers)}
@@ -267,12 +258,12 @@ func (r *record) StorePointers(ctx context.Context, pointers *pb.CheckpointPoint
 	}, func(revision int64) { r.pointers, r.at.pointers = pointers, revision })
 }
 
-// Failing implements jobmaster.Journal. If it is lost the job restarts once more, as if it had not failed yet, and fails then.
+// Failing implements jobmasterapi.Journal. If it is lost the job restarts once more, as if it had not failed yet, and fails then.
 func (r *record) Failing(cause *pb.ErrorInfo) {
 	r.note(func(job *pb.RegisteredJob) { job.Failing = cause })
 }
 
-// Restarts implements jobmaster.Journal.
+// Restarts implements jobmasterapi.Journal.
 func (r *record) Restarts(n int64, exceptions []byte) {
 	r.note(func(job *pb.RegisteredJob) {
 		if n >= job.GetRestarts() {

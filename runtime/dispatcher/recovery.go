@@ -14,9 +14,9 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/jobmasterapi"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
-	"github.com/flink-go/flink-go/runtime/jobmaster"
 	"github.com/flink-go/flink-go/runtime/registry"
 	"github.com/flink-go/flink-go/scheduler"
 )
@@ -213,7 +213,7 @@ func (d *Dispatcher) recoverJob(j recoveredJob) {
 	if stored.GetRefused() != "" { // by an earlier leader
 		d.noteLater(r, func(job *pb.RegisteredJob) { job.Refused = "" })
 	}
-	d.run(r, &jobmaster.Recovery{
+	d.run(r, &jobmasterapi.Recovery{
 		Job: proto.CloneOf(stored), Pointers: proto.CloneOf(j.record.pointers), TakeOverTimeout: d.cfg.TakeOverTimeout,
 	})
 }

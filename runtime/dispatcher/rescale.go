@@ -11,10 +11,10 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/jobmasterapi"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
-	"github.com/flink-go/flink-go/runtime/jobmaster"
 	"github.com/flink-go/flink-go/scheduler"
 )
 
@@ -34,13 +34,13 @@ type move struct {
 // moveInterval is how often the checkpoint of a move is looked at.
 const moveInterval = 50 * time.Millisecond
 
-// Successor is that of a JobMaster of runtime/jobmaster; see Config.
+// Successor is the default of Config.Successor: it calls the JobMaster's optional HandOver method.
 func Successor(old JobMaster, job *graph.JobGraph, trial bool) (JobMaster, error) {
-	m, ok := old.(*jobmaster.JobMaster)
+	m, ok := old.(jobmasterapi.Rescalable)
 	if !ok {
 		return nil, core.E("succeed job master", core.Internal, job.ID.String(), fmt.Errorf("a %T has no successor", old))
 	}
-	return m.Successor(job, trial)
+	return m.HandOver(job, trial)
 }
 
 // RescaleJob goes on with another graph of the same program, from a checkpoint taken now. It answers at once;

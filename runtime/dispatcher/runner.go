@@ -11,43 +11,14 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/jobmasterapi"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
-	"github.com/flink-go/flink-go/runtime/jobmaster"
 	"github.com/flink-go/flink-go/scheduler"
 )
 
-// JobMaster is what the Dispatcher needs of the component that runs one job. Its methods may be called from any
-// goroutine; runtime/jobmaster has the implementation.
-type JobMaster interface {
-	Start() error
-	// Address is where TaskManagers reach it.
-	Address() rpc.Address
-	// Cancel asks for the end of the job and returns when the request is taken.
-	Cancel(ctx context.Context) error
-	// Snapshot is a picture of the job as it is now.
-	Snapshot(ctx context.Context) (*scheduler.ArchivedJob, error)
-	// Wait returns the final picture when the job has ended.
-	Wait(ctx context.Context) (*scheduler.ArchivedJob, error)
-	// Trigger begins a checkpoint or savepoint, as jobmaster.JobMaster says; so do the methods that follow.
-	Trigger(ctx context.Context, in *pb.TriggerCheckpointRequest) error
-	CheckpointOperation(ctx context.Context, trigger string) (scheduler.CheckpointOperation, error)
-	Checkpoints(ctx context.Context) (*core.CheckpointStatistics, error)
-	Checkpoint(ctx context.Context, id int64) (*core.CheckpointStats, error)
-	// GoesBackTo tells whether the job would start from this folder after a failure, and which job it is.
-	GoesBackTo(ctx context.Context, folder string) (core.JobID, bool)
-	// Suspend ends the tasks and keeps the checkpoints, for a successor to go on from; Settled returns when all tasks run.
-	Suspend(ctx context.Context) error
-	Settled(ctx context.Context) error
-	// Recorded says that the end of the job is stored: what it does not keep may be deleted.
-	Recorded()
-	// Done is closed when the job has ended, its slots were given back, and what it does not keep is deleted.
-	Done() <-chan struct{}
-	// Dissolve ends the tasks of a job that nobody will go on with, before Close.
-	Dissolve(ctx context.Context)
-	// Close ends the JobMaster, whatever its job does: a later one goes on.
-	Close() error
-}
+// JobMaster is what the Dispatcher needs of the component that runs one job.
+type JobMaster = jobmasterapi.JobMaster
 
 // NewJobMaster makes the JobMaster of a job. Its error says why the job can never run.
 type NewJobMaster func(job *graph.JobGraph, start Start) (JobMaster, error)
@@ -55,14 +26,14 @@ type NewJobMaster func(job *graph.JobGraph, start Start) (JobMaster, error)
 // Start is what a JobMaster is given by its leader session, besides the job.
 type Start struct {
 	Epoch   int64
-	Run     uint32              // of the job in the session
-	Graph   core.GraphID        // of the attempts of a new job; zero if it is taken over
-	Journal jobmaster.Journal   // keeps what the next JobMaster must know
-	Recover *jobmaster.Recovery // nil: the job is new
+	Run     uint32                 // of the job in the session
+	Graph   core.GraphID           // of the attempts of a new job; zero if it is taken over
+	Journal jobmasterapi.Journal   // keeps what the next JobMaster must know
+	Recover *jobmasterapi.Recovery // nil: the job is new
 }
 
 // Apply puts it into the configuration of a JobMaster.
-func (s Start) Apply(cfg *jobmaster.Config) {
+func (s Start) Apply(cfg *jobmasterapi.Config) {
 	cfg.Epoch, cfg.Run, cfg.Graph, cfg.Journal, cfg.Recover = s.Epoch, s.Run, s.Graph, s.Journal, s.Recover
 }
 
@@ -137,7 +108,7 @@ func (d *Dispatcher) note(r *jobManagerRunner) {
 }
 
 // run makes a JobMaster for r and follows it to its end. A new job that cannot be run is a job that failed.
-func (d *Dispatcher) run(r *jobManagerRunner, recovery *jobmaster.Recovery) {
+func (d *Dispatcher) run(r *jobManagerRunner, recovery *jobmasterapi.Recovery) {
 	d.endpoint.Assert()
 	if d.shutting {
 		return // it stays in the registry for the next JobManager

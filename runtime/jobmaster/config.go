@@ -1,85 +1,34 @@
 package jobmaster
 
 import (
-	"context"
 	"encoding/hex"
-	"log/slog"
 	"time"
 
-	"github.com/flink-go/flink-go/core"
-	"github.com/flink-go/flink-go/graph"
-	"github.com/flink-go/flink-go/rpc"
+	"github.com/flink-go/flink-go/internal/jobmasterapi"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
-	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
 
 // Config is what a JobMaster needs to know. Job, Service, ResourceManager and Log must be set; a zero duration or
 // count is replaced by Flink's default.
-type Config struct {
-	Job     *graph.JobGraph // read-only from now on
-	Service rpc.Service     // hosts the endpoint and connects to others
-	Log     *slog.Logger
+type Config = jobmasterapi.Config
 
-	// ResourceManager finds the active ResourceManager. It is asked before each registration, so it may give another
-	// address after a change of leader; an error is retried with backoff. It must watch ctx.
-	ResourceManager func(ctx context.Context) (rpc.Address, error)
+// Journal stores what another JobMaster needs to resume the job when this one is lost.
+type Journal = jobmasterapi.Journal
 
-	// BlobAddress is the RPC server from which TaskManagers fetch the program, "" for embedded jobs.
-	BlobAddress string
+// Recovery is the stored state from which a JobMaster takes a job over.
+type Recovery = jobmasterapi.Recovery
 
-	// Restart is the cluster's restart strategy for a job that sets none; zero: exponential-delay without limit.
-	Restart graph.RestartStrategy
-	// Failover is the cluster's failover strategy for a job that sets none: "region" (default) or "full".
-	Failover string
-
-	SlotRequestTimeout time.Duration // slot.request.timeout, 5 min
-	SlotIdleTimeout    time.Duration // slot.idle.timeout, 50 s
-	HeartbeatInterval  time.Duration // heartbeat.interval, 10 s
-	HeartbeatTimeout   time.Duration // heartbeat.timeout, 50 s
-	RPCTimeout         time.Duration // of one call, 10 s
-	ExceptionHistory   int           // web.exception-history-size, 16
-
-	// Storage opens the folders of checkpoints; nil: files only.
-	Storage *storage.Registry
-	// Checkpointing is what holds for a job that says nothing about its checkpoints. Its Directory must be set for a job
-	// that takes any; the zero value of everything else is Flink's default, but failures are tolerated without limit.
-	Checkpointing graph.Checkpointing
-	// Nearby says that its Directory is one that nobody has named, and that other machines may not reach.
-	Nearby bool
-	// RestoreAtOnce bounds how many subtasks read their state at the same time; see scheduler.Config.
-	// execution.state-recovery.max-concurrent-restores, 256.
-	RestoreAtOnce int
-	// CheckpointHistory is how many checkpoints are remembered for people: web.checkpoints.history, 10.
-	CheckpointHistory int
-	// StateBackend is the cluster's choice, and Release the version of flink-go, both for people.
-	StateBackend string
-	Release      string
-
-	// Journal keeps what another JobMaster needs; nil: nothing of the job survives this one. With it, the job has ended, and files of
-	// its checkpoints are deleted, only when Recorded was called.
-	Journal Journal
-	// Recover makes this a JobMaster that takes the job over from one that was lost; nil: the job is new.
-	Recover *Recovery
-	// Graph is the id of the attempts of the job's first leader session, by which the job knows its folder again; zero: a new one.
-	Graph core.GraphID
-
-	// Epoch is that of the leader session, which rises from one to the next, and with it the ids of attempts; 0: there are none.
-	Epoch int64
-	// Run tells JobMasters of the job in one leader session apart: it rises from one to the next.
-	Run uint32
-
+// config adds what a JobMaster inherits from its predecessor in a rescale.
+type config struct {
+	Config
 	resume *checkpoint.Coordinator // of the JobMaster that this one succeeds
 	trial  bool                    // see Successor
 	owner  string                  // see identity
-
-	// OnStatus is told every change of the job's status, in order, on the main goroutine: it must not block and must
-	// not call the JobMaster. May be nil.
-	OnStatus func(from, to core.JobStatus, at time.Time)
 }
 
 // identity tells the job from others that have its id, for ever: it is made when the job is submitted. "": it has none, since it
 // ends with its JobMaster.
-func (c *Config) identity() string {
+func (c *config) identity() string {
 	switch {
 	case c.Journal == nil && c.Recover == nil:
 		return ""
@@ -92,7 +41,7 @@ func (c *Config) identity() string {
 	}
 }
 
-func (c Config) withDefaults() Config {
+func (c config) withDefaults() config {
 	set := func(d *time.Duration, def time.Duration) {
 		if *d <= 0 {
 			*d = def

@@ -8,5 +8,6 @@
 // Life cycle: New checks the job, Start serves the endpoint and asks for slots, Done is closed when the job has ended
 // and its slots were given back, Close ends the endpoint. Snapshot and Wait answer after the end too.
 //
-// Read jobmaster.go first, then effects.go.
+// Read jobmaster.go first, then effects.go. checkpoints.go drives the checkpoint coordinator; restore.go reads what a
+// job starts from, deletion.go removes files, and checkpoint_requests.go serves clients.
 package jobmaster

@@ -30,7 +30,7 @@ const (
 
 // JobMaster runs one job. Its exported methods may be called from any goroutine.
 type JobMaster struct {
-	cfg      Config
+	cfg      config
 	log      *slog.Logger
 	ep       *rpc.Endpoint
 	endpoint string
@@ -79,9 +79,11 @@ type source struct {
 	splits *splitAssigner
 }
 
-// New checks the job and prepares a JobMaster for it. An error of kind Invalid or TooLarge says why the job can never
+// New checks the job and prepares a JobMaster for it. An error of kind Invalid says why the job can never
 // run. A JobMaster that was made must be closed.
-func New(cfg Config) (*JobMaster, error) {
+func New(cfg Config) (*JobMaster, error) { return newJobMaster(config{Config: cfg}) }
+
+func newJobMaster(cfg config) (*JobMaster, error) {
 	cfg = cfg.withDefaults()
 	job := cfg.Job
 	run := cfg.Graph

@@ -96,3 +96,87 @@ func readOwner(ctx context.Context, folder *storage.Folder) (o owner, err error)
 	}
 	return o, nil
 }
+
+// claim makes sure that no other cluster runs the job with the same folder, and returns the ids of the checkpoints that are
+// there. before is called just before the folder is marked, and may refuse that.
+func (c *checkpoints) claim(ctx context.Context, me owner, before func(there []int64) error) (there []int64, err error) {
+	folder, err := c.storage.Open(ctx, c.folder)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := folder.List(ctx)
+	if err != nil && core.KindOf(err) != core.NotFound {
+		return nil, err
+	}
+	there = numbersOf(entries)
+	if err := before(there); err != nil {
+		return nil, err
+	}
+	if err := me.mark(ctx, folder); err != nil {
+		return nil, err
+	}
+	c.owned.Store(true)
+	return there, nil
+}
+
+// disown takes the mark away that says that this JobMaster writes to the folder.
+func (c *checkpoints) disown() {
+	switch {
+	case c.folder == "" || c.goesOn():
+	case c.owned.Load():
+		c.delete(deletion{what: c.folder, do: c.release})
+	case c.me.Session != "": // that it was marked is perhaps all that was not heard
+		c.delete(deletion{what: c.folder, do: c.releaseOwn})
+	}
+}
+
+// releaseOwn releases the folder if the mark in it is that of this job.
+func (c *checkpoints) releaseOwn(ctx context.Context) error {
+	folder, err := c.storage.Open(ctx, c.folder)
+	if err != nil {
+		return err
+	}
+	switch o, err := readOwner(ctx, folder); {
+	case core.KindOf(err) == core.NotFound:
+		return nil
+	case err != nil:
+		return err
+	case !c.me.is(o):
+		return nil
+	}
+	c.owned.Store(true)
+	return c.release(ctx)
+}
+
+// goesOn tells whether the job is not over with this JobMaster: whoever leads goes on in the same folder.
+func (c *checkpoints) goesOn() bool {
+	return c.m.cfg.Journal != nil && !c.m.dissolved && (!c.over || c.journal.recorded != nil || c.m.suspended(c.m.exec.Status()))
+}
+
+// release deletes the mark, and the folder if nothing else is in it. It may be called from any goroutine.
+func (c *checkpoints) release(ctx context.Context) error {
+	if !c.owned.Load() {
+		return nil
+	}
+	folder, err := c.storage.Open(ctx, c.folder)
+	if err != nil {
+		return err
+	}
+	if err := folder.Delete(ctx, ownerName); err != nil {
+		return err
+	}
+	c.owned.Store(false)
+	if len(listed(ctx, folder)) > 0 {
+		return nil
+	}
+	return folder.Remove(ctx)
+}
+
+// listed is what is in a folder, nothing if it cannot be told.
+func listed(ctx context.Context, folder *storage.Folder) []storage.Entry {
+	entries, err := folder.List(ctx)
+	if err != nil {
+		return nil
+	}
+	return entries
+}

@@ -45,7 +45,7 @@ func toldBy(p *pb.CheckpointPointers) told {
 }
 
 // reserved is what the coordinator begins with.
-func reserved(cfg *Config) int64 {
+func reserved(cfg *config) int64 {
 	switch {
 	case cfg.Journal == nil:
 		return 0
@@ -349,9 +349,9 @@ func (c *checkpoints) removeOrphan(ctx context.Context, n int64, sure bool) erro
 func checkpointName(n int64) string { return fmt.Sprintf("chk-%d", n) }
 
 // CleanUp deletes what an ended job does not keep of its checkpoints, in place of its JobMaster, which was lost before it had done so.
-// cfg.Recover says what there was. It can be repeated.
-func CleanUp(ctx context.Context, cfg Config, end core.JobStatus) error {
-	cfg = cfg.withDefaults()
+// of.Recover says what there was. It can be repeated.
+func CleanUp(ctx context.Context, of Config, end core.JobStatus) error {
+	cfg := config{Config: of}.withDefaults()
 	if cfg.Recover == nil {
 		return core.E("clean up job", core.Invalid, cfg.Job.ID.String(), errors.New("it is not known what the job had"))
 	}

@@ -599,14 +599,14 @@ func TestCleanUp(t *testing.T) {
 			others := cfg
 			others.Recover = recovery(j, m)
 			others.Recover.Job.ExecutionGraph = core.NewGraphIDOf(9, 0).Bytes()
-			if err := CleanUp(t.Context(), others, core.JobCanceled); err != nil {
+			if err := CleanUp(t.Context(), others.Config, core.JobCanceled); err != nil {
 				t.Error(err)
 			}
 			if got := x.jobFiles(); got != "_owner chk-1" {
 				t.Errorf("files %q after another job with this id was cleaned up", got)
 			}
 			for range 2 { // it may have been done before
-				if err := CleanUp(t.Context(), cfg, core.JobCanceled); err != nil {
+				if err := CleanUp(t.Context(), cfg.Config, core.JobCanceled); err != nil {
 					t.Error(err)
 				}
 				want := ""

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/jobmasterapi"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
@@ -119,7 +120,7 @@ func (m *JobMaster) Successor(job *graph.JobGraph, trial bool) (*JobMaster, erro
 	cfg.owner, cfg.Graph = cfg.identity(), core.GraphID{}
 	cfg.Run++
 	cfg.Job, cfg.trial, cfg.resume = job, trial, m.checkpoints.core
-	next, err := New(cfg)
+	next, err := newJobMaster(cfg)
 	if err == nil && next.checkpoints.folder != m.checkpoints.folder { // the Coordinator stays in its own, and tasks would write to the other
 		return nil, errors.Join(core.E("succeed job master", core.Invalid, job.ID.String(),
 			fmt.Errorf("the graph has its checkpoints in %q, and the job has them in %q", next.checkpoints.folder, m.checkpoints.folder)), next.Close())
@@ -131,6 +132,17 @@ func (m *JobMaster) Successor(job *graph.JobGraph, trial bool) (*JobMaster, erro
 		next.exec.Continues(m.final)
 	}
 	return next, err
+}
+
+var _ jobmasterapi.Rescalable = (*JobMaster)(nil)
+
+// HandOver is Successor for the Dispatcher, which knows JobMasters only by their interface.
+func (m *JobMaster) HandOver(job *graph.JobGraph, trial bool) (jobmasterapi.JobMaster, error) {
+	next, err := m.Successor(job, trial)
+	if err != nil {
+		return nil, err
+	}
+	return next, nil
 }
 
 // Settled returns when all tasks run; an error of kind Conflict says that the job ended before.

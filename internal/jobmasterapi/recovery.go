@@ -1,4 +1,4 @@
-package jobmaster
+package jobmasterapi
 
 import (
 	"context"

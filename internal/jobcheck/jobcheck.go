@@ -1,4 +1,5 @@
-package dispatcher
+// Package jobcheck validates JobGraphs. REST, the Dispatcher and the scheduler all use its rules.
+package jobcheck
 
 import (
 	"errors"
@@ -13,33 +14,36 @@ import (
 	"github.com/flink-go/flink-go/internal/clip"
 )
 
-// Quotas bound what one client may ask for (SEC-22).
-type Quotas struct {
-	Vertices             int // of one job
-	Parallelism          int // of one vertex
-	Tasks                int // of one job: the sum of its vertices' parallelism
-	NameBytes            int // of a job, vertex, operator, uid or slot sharing group
-	Jobs                 int // not ended at the same time
-	SubmissionsPerMinute int
-}
+// Limits bound the size of one job.
+type Limits struct{ Vertices, Parallelism, Tasks, NameBytes int }
 
-// DefaultQuotas are far above what a sensible job needs and far below what hurts a JobManager.
-func DefaultQuotas() Quotas {
-	return Quotas{Vertices: 10_000, Parallelism: core.UpperMaxParallelism, Tasks: 1 << 18, NameBytes: 256, Jobs: 10_000, SubmissionsPerMinute: 6_000}
-}
-
-// maxFaults bounds how many faults of a graph are reported at once.
+// maxFaults bounds how many errors are reported at once.
 const maxFaults = 20
 
-// Check returns all that makes g impossible to run, nil if nothing does (B-35, B-36, B-38, B-40).
-func (q Quotas) Check(g *graph.JobGraph) error {
-	c := checker{quotas: q}
+// Submission returns all reasons to refuse a submitted graph.
+func Submission(g *graph.JobGraph, limits Limits) error {
+	c := checker{limits: limits}
 	c.graph(g)
 	return errors.Join(c.faults...)
 }
 
+// Topology is the part of Submission that scheduling depends on: vertices, their parallelism and their edges.
+func Topology(g *graph.JobGraph) error {
+	if g.Version > graph.FormatVersion {
+		return versionError(g)
+	}
+	c := checker{limits: Limits{Parallelism: core.UpperMaxParallelism}}
+	c.topology(g)
+	return errors.Join(c.faults...)
+}
+
+func versionError(g *graph.JobGraph) error {
+	return fmt.Errorf("the job graph has format version %d, this JobManager reads version %d",
+		g.Version, graph.FormatVersion)
+}
+
 type checker struct {
-	quotas Quotas
+	limits Limits
 	faults []error
 }
 
@@ -51,7 +55,7 @@ func (c *checker) fault(format string, args ...any) {
 
 func (c *checker) graph(g *graph.JobGraph) {
 	if g.Version != graph.FormatVersion {
-		c.fault("the job graph has format version %d, this JobManager reads version %d", g.Version, graph.FormatVersion)
+		c.faults = append(c.faults, versionError(g))
 		return // the rest may mean something else
 	}
 	if g.ID == (core.JobID{}) {
@@ -61,13 +65,11 @@ func (c *checker) graph(g *graph.JobGraph) {
 		c.fault("the job has no name")
 	}
 	c.name("job name", g.Name, false)
-	if len(g.Vertices) == 0 {
-		c.fault("the job graph has no vertices")
-	}
-	if n := len(g.Vertices); n > c.quotas.Vertices {
-		c.fault("the job graph has %d vertices, more than the limit of %d", n, c.quotas.Vertices)
+	if n := len(g.Vertices); n > c.limits.Vertices {
+		c.fault("the job graph has %d vertices, more than the limit of %d", n, c.limits.Vertices)
 		return
 	}
+	c.topology(g)
 	c.vertices(g)
 	if len(c.faults) > 0 {
 		return // the hash of a broken graph says nothing
@@ -79,54 +81,80 @@ func (c *checker) graph(g *graph.JobGraph) {
 	}
 }
 
-func (c *checker) vertices(g *graph.JobGraph) {
+func (c *checker) topology(g *graph.JobGraph) {
+	if len(g.Vertices) == 0 {
+		c.fault("the job graph has no vertices")
+	}
 	seen := make(map[core.VertexID]*graph.JobVertex, len(g.Vertices))
+	for i := range g.Vertices {
+		v := &g.Vertices[i]
+		if first := seen[v.ID]; first != nil {
+			c.fault("vertices %q and %q have the same id %s", clip.Name(first.Name), clip.Name(v.Name), v.ID)
+			continue
+		}
+		c.parallelism(v)
+		for _, in := range v.Inputs {
+			if source := seen[in.Source]; source == nil {
+				c.badSource(g, v, in.Source)
+			} else if in.Strategy == graph.Forward && source.Parallelism != v.Parallelism {
+				c.fault("edge %q -> %q is FORWARD from parallelism %d to %d",
+					clip.Name(source.Name), clip.Name(v.Name), source.Parallelism, v.Parallelism)
+			}
+		}
+		seen[v.ID] = v
+	}
+}
+
+func (c *checker) parallelism(v *graph.JobVertex) {
+	name, limit := clip.Name(v.Name), c.limits.Parallelism
+	if v.MaxParallelism > limit {
+		c.fault("vertex %q: max parallelism %d is not between 1 and %d", name, v.MaxParallelism, limit)
+	}
+	if v.Parallelism < 1 || v.Parallelism > limit {
+		c.fault("vertex %q: parallelism %d is not between 1 and %d", name, v.Parallelism, limit)
+	} else if v.MaxParallelism > 0 && v.Parallelism > v.MaxParallelism {
+		c.fault("vertex %q: parallelism %d is above max parallelism %d", name, v.Parallelism, v.MaxParallelism)
+	}
+}
+
+func (c *checker) vertices(g *graph.JobGraph) {
 	operators := map[core.OperatorID]string{}
-	outputs := map[core.VertexID]map[int]bool{}
+	outputs := map[core.VertexID][]int{}
 	tasks := 0
 	for i := range g.Vertices {
 		v := &g.Vertices[i]
-		if first, twice := seen[v.ID]; twice {
-			c.fault("vertices %q and %q have the same id %s", first.Name, v.Name, v.ID)
-			continue
-		}
 		c.vertex(v)
 		tasks += max(v.Parallelism, 0)
 		for _, op := range v.Operators {
 			if first, twice := operators[op.ID]; twice {
-				c.fault("operators %q and %q have the same id %s", first, op.Name, op.ID)
+				c.fault("operators %q and %q have the same id %s", clip.Name(first), clip.Name(op.Name), op.ID)
 			}
 			operators[op.ID] = op.Name
 		}
 		for _, in := range v.Inputs {
-			source := seen[in.Source]
-			if source == nil {
-				c.badSource(g, v, in.Source)
-				continue
-			}
-			if in.Strategy == graph.Forward && source.Parallelism != v.Parallelism {
-				c.fault("edge %q -> %q is FORWARD from parallelism %d to %d", source.Name, v.Name, source.Parallelism, v.Parallelism)
-			}
-			if outputs[in.Source] == nil {
-				outputs[in.Source] = map[int]bool{}
-			}
-			if outputs[in.Source][in.Output] {
-				c.fault("output %d of vertex %q has two edges", in.Output, source.Name)
-			}
-			outputs[in.Source][in.Output] = true
-		}
-		seen[v.ID] = v
-	}
-	for id, outs := range outputs {
-		for i := range len(outs) {
-			if !outs[i] {
-				c.fault("the outputs of vertex %q are not numbered from 0 without a gap: %d is missing", seen[id].Name, i)
-				break
-			}
+			outputs[in.Source] = append(outputs[in.Source], in.Output)
 		}
 	}
-	if tasks > c.quotas.Tasks {
-		c.fault("the job has %d tasks, more than the limit of %d", tasks, c.quotas.Tasks)
+	for i := range g.Vertices {
+		c.outputs(clip.Name(g.Vertices[i].Name), outputs[g.Vertices[i].ID])
+	}
+	if tasks > c.limits.Tasks {
+		c.fault("the job has %d tasks, more than the limit of %d", tasks, c.limits.Tasks)
+	}
+}
+
+// outputs checks the output numbers of the edges that leave a vertex.
+func (c *checker) outputs(vertex string, numbers []int) {
+	slices.Sort(numbers)
+	for i, n := range numbers {
+		if i > 0 && n == numbers[i-1] {
+			c.fault("output %d of vertex %q has two edges", n, vertex)
+			return
+		}
+		if n != i {
+			c.fault("the outputs of vertex %q are not numbered from 0 without a gap: %d is missing", vertex, i)
+			return
+		}
 	}
 }
 
@@ -148,13 +176,8 @@ func (c *checker) vertex(v *graph.JobVertex) {
 	}
 	c.name("vertex name", v.Name, true)
 	c.name("slot sharing group", v.SlotSharingGroup, false)
-	if v.MaxParallelism < 1 || v.MaxParallelism > c.quotas.Parallelism {
-		c.fault("vertex %q: max parallelism %d is not between 1 and %d", clip.Name(v.Name), v.MaxParallelism, c.quotas.Parallelism)
-	}
-	if v.Parallelism < 1 || v.Parallelism > c.quotas.Parallelism {
-		c.fault("vertex %q: parallelism %d is not between 1 and %d", clip.Name(v.Name), v.Parallelism, c.quotas.Parallelism)
-	} else if v.Parallelism > v.MaxParallelism {
-		c.fault("vertex %q: parallelism %d is above max parallelism %d", clip.Name(v.Name), v.Parallelism, v.MaxParallelism)
+	if v.MaxParallelism < 1 {
+		c.fault("vertex %q: max parallelism %d is below 1", clip.Name(v.Name), v.MaxParallelism)
 	}
 	if len(v.Operators) == 0 {
 		c.fault("vertex %q has no operators", clip.Name(v.Name))
@@ -183,7 +206,7 @@ func (c *checker) vertex(v *graph.JobVertex) {
 // name checks text that people will read in tables and logs. The name of a chain is made of its operators' names, so
 // it may be as long as they are together.
 func (c *checker) name(what, s string, chain bool) {
-	limit := c.quotas.NameBytes
+	limit := c.limits.NameBytes
 	if chain {
 		limit *= 64
 	}

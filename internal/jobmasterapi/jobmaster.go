@@ -1,0 +1,52 @@
+// Package jobmasterapi is the contract between the Dispatcher and its JobMasters, so that neither imports the other.
+// Both packages export its types as aliases.
+package jobmasterapi
+
+import (
+	"context"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/rpc"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/scheduler"
+)
+
+// JobMaster is what the Dispatcher needs of the component that runs one job. Its methods may be called from any
+// goroutine; runtime/jobmaster has the implementation.
+type JobMaster interface {
+	Start() error
+	// Address is where TaskManagers reach it.
+	Address() rpc.Address
+	// Cancel asks for the end of the job and returns when the request is taken.
+	Cancel(ctx context.Context) error
+	// Snapshot is a picture of the job as it is now.
+	Snapshot(ctx context.Context) (*scheduler.ArchivedJob, error)
+	// Wait returns the final picture when the job has ended.
+	Wait(ctx context.Context) (*scheduler.ArchivedJob, error)
+	// Trigger begins a checkpoint or savepoint, as jobmaster.JobMaster says; so do the methods that follow.
+	Trigger(ctx context.Context, in *pb.TriggerCheckpointRequest) error
+	CheckpointOperation(ctx context.Context, trigger string) (scheduler.CheckpointOperation, error)
+	Checkpoints(ctx context.Context) (*core.CheckpointStatistics, error)
+	Checkpoint(ctx context.Context, id int64) (*core.CheckpointStats, error)
+	// GoesBackTo tells whether the job would start from this folder after a failure, and which job it is.
+	GoesBackTo(ctx context.Context, folder string) (core.JobID, bool)
+	// Suspend ends the tasks and keeps the checkpoints, for a successor to go on from; Settled returns when all tasks run.
+	Suspend(ctx context.Context) error
+	Settled(ctx context.Context) error
+	// Recorded says that the end of the job is stored: what it does not keep may be deleted.
+	Recorded()
+	// Done is closed when the job has ended, its slots were given back, and what it does not keep is deleted.
+	Done() <-chan struct{}
+	// Dissolve ends the tasks of a job that nobody will go on with, before Close.
+	Dissolve(ctx context.Context)
+	// Close ends the JobMaster, whatever its job does: a later one goes on.
+	Close() error
+}
+
+// Rescalable is a JobMaster that can hand its job over to one with another graph.
+type Rescalable interface {
+	// HandOver prepares the successor, after Suspend and Close. A successor on trial keeps the checkpoints if its tasks
+	// never run.
+	HandOver(job *graph.JobGraph, trial bool) (JobMaster, error)
+}

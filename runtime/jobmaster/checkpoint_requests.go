@@ -1,0 +1,185 @@
+package jobmaster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/rpc"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
+	"github.com/flink-go/flink-go/scheduler"
+)
+
+// Trigger begins a checkpoint or savepoint; CheckpointOperation tells what comes of it. It may be repeated with the same
+// trigger id.
+func (m *JobMaster) Trigger(ctx context.Context, in *pb.TriggerCheckpointRequest) error {
+	const op = "trigger checkpoint"
+	r, err := m.request(in)
+	if err != nil {
+		return core.E(op, core.Invalid, m.cfg.Job.ID.String(), err)
+	}
+	refused := func(err error) error {
+		if err != nil && m.suspend { // its successor takes it
+			return core.E(op, core.Unavailable, m.cfg.Job.ID.String(), errRescaled)
+		}
+		return err
+	}
+	_, err = rpc.Call(ctx, m.ep, func() (struct{}, error) {
+		if m.exec.Status().Terminal() {
+			return struct{}{}, refused(m.hasEnded(op))
+		}
+		effects, err := m.checkpoints.core.Request(time.Now(), r)
+		m.checkpoints.run(effects)
+		return struct{}{}, refused(err)
+	})
+	if err != nil && m.isEnded() {
+		if _, known := m.operationOfEnded(in.GetTriggerId()); known {
+			return nil
+		}
+		return refused(m.hasEnded(op))
+	}
+	return err
+}
+
+var errRescaled = errors.New("the job is being rescaled: ask again")
+
+// request reads a request; the target of a savepoint is that of the request, the job or the cluster, in this order.
+func (m *JobMaster) request(in *pb.TriggerCheckpointRequest) (r checkpoint.Request, err error) {
+	c := m.checkpoints
+	r = checkpoint.Request{ID: in.GetTriggerId(), Full: in.GetFull(), Cancel: in.GetCancelJob()}
+	if r.Kind, err = checkpoint.ParseKind(in.GetKind()); err != nil {
+		return r, err
+	}
+	if r.ID == "" || len(r.ID) > 64 {
+		return r, errors.New("a trigger id must be given, of at most 64 characters")
+	}
+	switch in.GetFormat() {
+	case "", "canonical":
+		r.Canonical = r.Kind.Savepoint()
+	case "native":
+	default:
+		return r, fmt.Errorf("unknown format %q of a savepoint, want canonical or native", in.GetFormat())
+	}
+	if !r.Kind.Savepoint() {
+		if c.folder == "" {
+			return r, errors.New("no folder is configured for checkpoints (execution.checkpointing.dir)")
+		}
+		if r.Cancel {
+			return r, errors.New("a job is canceled with a savepoint, not with a checkpoint")
+		}
+		return r, nil
+	}
+	target := in.GetDirectory()
+	if target == "" {
+		target = c.settings.SavepointDir
+	}
+	if target == "" {
+		return r, errors.New("no folder for the savepoint: give one, or configure execution.checkpointing.savepoint-dir")
+	}
+	if target, err = c.storage.Clean(target); err != nil {
+		return r, err
+	}
+	// Random, so that a name is never used twice, and yet the same for a repeated request.
+	r.Folder = checkpoint.Below(target, "savepoint-"+m.cfg.Job.ID.String()[:6]+"-"+core.NewJobID().String()[:12])
+	return r, nil
+}
+
+// CheckpointOperation tells what became of a request, also after the end of the job. An error of kind NotFound says that
+// there was none, Unavailable that this is not known yet.
+func (m *JobMaster) CheckpointOperation(ctx context.Context, trigger string) (scheduler.CheckpointOperation, error) {
+	if o, known := m.operationOfEnded(trigger); known {
+		return o, nil
+	}
+	o, err := rpc.Call(ctx, m.ep, func() (scheduler.CheckpointOperation, error) {
+		o, err := m.checkpoints.core.Operation(trigger)
+		if err != nil && m.taking != nil {
+			return operation(o), core.E("look up operation", core.Unavailable, trigger, errors.New("the job is being taken over"))
+		}
+		return operation(o), err
+	})
+	if o, known := m.operationOfEnded(trigger); known {
+		return o, nil
+	}
+	return o, err
+}
+
+func (m *JobMaster) operationOfEnded(trigger string) (o scheduler.CheckpointOperation, known bool) {
+	if !m.isEnded() || m.final.Checkpoints == nil {
+		return o, false
+	}
+	o, known = m.final.Checkpoints.Operations[trigger]
+	return o, known
+}
+
+func operation(o checkpoint.Operation) scheduler.CheckpointOperation {
+	out := scheduler.CheckpointOperation{Kind: string(o.Kind), Done: o.Done, Checkpoint: o.Checkpoint}
+	if o.Done {
+		out.Location = o.Location
+	}
+	if o.Failure != nil {
+		f := scheduler.FailureOf(o.Failure, time.Now())
+		out.Failure = &f
+	}
+	return out
+}
+
+// Checkpoints returns what is known of all checkpoints. It is a copy, but for the end of a job, when it is read-only.
+func (m *JobMaster) Checkpoints(ctx context.Context) (*core.CheckpointStatistics, error) {
+	if !m.isEnded() {
+		s, err := rpc.Call(ctx, m.ep, func() (*core.CheckpointStatistics, error) {
+			return m.checkpoints.core.Statistics(time.Now()), nil
+		})
+		if err == nil || !m.isEnded() {
+			return s, err
+		}
+	}
+	return &m.final.Checkpoints.Statistics, nil
+}
+
+// Checkpoint returns one checkpoint with its subtasks. An error of kind NotFound says that it is not remembered.
+func (m *JobMaster) Checkpoint(ctx context.Context, id int64) (*core.CheckpointStats, error) {
+	if !m.isEnded() {
+		s, err := rpc.Call(ctx, m.ep, func() (*core.CheckpointStats, error) {
+			if s := m.checkpoints.core.Details(time.Now(), id); s != nil {
+				return s, nil
+			}
+			return nil, core.E("look up checkpoint", core.NotFound, strconv.FormatInt(id, 10), errors.New("it is not among those that are remembered"))
+		})
+		if err == nil || !m.isEnded() {
+			return s, err
+		}
+	}
+	return m.final.Checkpoints.One(id)
+}
+
+// GoesBackTo tells whether the job would start from this folder, given by its URL, after a failure, and which job it is.
+func (m *JobMaster) GoesBackTo(ctx context.Context, folder string) (core.JobID, bool) {
+	is, err := rpc.Call(ctx, m.ep, func() (bool, error) {
+		if m.exec.Status().Terminal() {
+			return false, nil
+		}
+		l := m.checkpoints.core.Latest()
+		if l == nil && m.cfg.Recover != nil { // what is stored may not have been read yet
+			return slices.ContainsFunc(m.cfg.Recover.Pointers.GetCompleted(), func(p *pb.CheckpointPointer) bool { return p.GetFolder() == folder }), nil
+		}
+		return m.checkpoints.core.GoesBackTo(folder), nil
+	})
+	return m.cfg.Job.ID, err == nil && is
+}
+
+// archive is what is kept of the checkpoints after the end of the job.
+func (c *checkpoints) archive() *scheduler.ArchivedCheckpoints {
+	now := time.Now()
+	a := &scheduler.ArchivedCheckpoints{
+		Statistics: *c.core.Statistics(now), Details: c.core.All(now), Operations: map[string]scheduler.CheckpointOperation{},
+	}
+	for id, o := range c.core.Operations() {
+		a.Operations[id] = operation(o)
+	}
+	return a
+}

@@ -1,0 +1,256 @@
+package jobmaster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/rpc"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
+)
+
+// readTries is how often a new job tries to read the checkpoint that it starts from.
+const readTries = 5
+
+// start prepares the storage and reads what the job starts from, then lets it begin. A job that cannot go on from there
+// fails, with the reason.
+func (c *checkpoints) start(begin func()) {
+	m := c.m
+	restore := m.cfg.Job.Restore
+	if m.cfg.resume != nil {
+		restore = graph.Restore{}
+		if l := c.core.Latest(); l != nil {
+			restore.Path = l.Folder
+		}
+	}
+	var stored *pb.CheckpointPointers
+	if m.cfg.Recover != nil && m.cfg.resume == nil {
+		stored = m.cfg.Recover.Pointers
+	}
+	if len(stored.GetCompleted()) > 0 {
+		restore = graph.Restore{} // that is long ago
+	} else if restore.Path == "" && c.settings.Interval <= 0 {
+		c.begins(1, stored)
+		begin()
+		return
+	}
+	type found struct {
+		meta  *checkpoint.Metadata
+		there []int64 // ids of checkpoints in the folder
+		kept  []keptCheckpoint
+		first int64 // the least id of the job's own; 0: it is not stored
+		fault error // of the journal: this JobMaster has no job any more
+	}
+	me := newOwner(m.cfg.Service.Address(), m.cfg.identity())
+	c.starting, c.me = true, me
+	if stored != nil || m.cfg.resume != nil && !m.cfg.trial {
+		c.tries = math.MaxInt // the job has run: an outage is no reason to give it up
+	}
+	rpc.Await(m.ep, func(ctx context.Context) (f found, err error) {
+		if c.folder != "" {
+			err = patiently(ctx, c.insists(), func() (err error) {
+				f.there, err = c.claim(ctx, me, func(there []int64) error {
+					f.first, f.fault = c.storeFirst(ctx, stored, 1+slices.Max(append(there, 0)))
+					return f.fault
+				})
+				if f.fault != nil {
+					return nil //nolint:nilerr // there is nothing more to try
+				}
+				return err
+			})
+			if err != nil || f.fault != nil {
+				return f, err
+			}
+		}
+		if restore.Path != "" {
+			f.meta, err = c.read(ctx, restore)
+		}
+		if err == nil {
+			f.kept, err = c.readKept(ctx, stored)
+		}
+		return f, err
+	}, func(f found, err error) {
+		c.starting = false
+		if c.waits != "" && err == nil {
+			m.log.Info("the storage of checkpoints answers again")
+		}
+		c.waits = ""
+		if c.over { // it was canceled meanwhile
+			c.disown()
+			c.nextDelete()
+			return
+		}
+		if f.fault != nil {
+			m.retire(fmt.Errorf("store pointers to checkpoints: %w", f.fault))
+			return
+		}
+		if f.first > 0 {
+			c.journal.told.first = f.first
+		}
+		if err != nil && stored != nil && c.quits.Load() && !lasting(err) {
+			m.log.Warn("the job is canceled without its checkpoints, which cannot be read", keyCause, err)
+			f.kept, err = unread(stored)
+		}
+		now := time.Now()
+		switch {
+		case err != nil:
+		case len(f.kept) > 0:
+			err = c.takeOver(f.kept)
+		case f.meta == nil:
+		case m.cfg.resume != nil:
+			c.core.Recovered(now)
+			err = m.restoreSources(f.meta.CheckpointMetadata)
+		default:
+			err = c.restoredFrom(now, f.meta, restore.Claim)
+		}
+		if err != nil && stored != nil { // what there is of the job stays as it is
+			m.log.Error("the job cannot be taken over", keyCause, err)
+			m.retire(core.E("take over job", core.Invalid, m.cfg.Job.ID.String(), err))
+			return
+		}
+		if err != nil {
+			m.log.Error("the job cannot start", keyCause, err)
+			m.apply(m.exec.Fail(now, m.failure(core.E("start job", core.Invalid, m.cfg.Job.ID.String(), err))))
+			return
+		}
+		c.orphans, c.strays = orphans(stored, f.there), strays(stored)
+		c.begins(1+slices.Max(append(f.there, 0)), stored)
+		begin()
+	})
+}
+
+// storeFirst makes durable which checkpoints in the folder are the job's, before there is any: those that a JobMaster that is lost
+// leaves are deleted by the next one, and those that were there before are not. first is the least id that is free. Whoever takes the job
+// over learns by it, too, whether it still leads: it must not mark a folder that was left for good.
+func (c *checkpoints) storeFirst(ctx context.Context, stored *pb.CheckpointPointers, first int64) (int64, error) {
+	if c.m.cfg.Journal == nil || c.m.cfg.resume != nil {
+		return 0, nil
+	}
+	pointers := &pb.CheckpointPointers{Next: checkpoint.ReservedAtFirst}
+	if stored != nil {
+		pointers = proto.CloneOf(stored)
+	}
+	if pointers.First == 0 {
+		pointers.First = first
+	}
+	if err := c.m.cfg.Journal.StorePointers(ctx, pointers, func(error) {}); err != nil {
+		return 0, err
+	}
+	return pointers.GetFirst(), nil
+}
+
+// begins says from which id on checkpoints may be numbered.
+func (c *checkpoints) begins(next int64, stored *pb.CheckpointPointers) {
+	if c.m.cfg.resume == nil {
+		next = max(next, stored.GetNext())
+	}
+	c.core.StartAt(next)
+	c.first = next
+	if c.journal.told.first > 0 {
+		c.first = c.journal.told.first
+	}
+	c.journal.told.first = c.first
+}
+
+// numbersOf returns the ids of checkpoints that have a folder among entries.
+func numbersOf(entries []storage.Entry) []int64 {
+	var all []int64
+	for _, e := range entries {
+		if n, ok := checkpointNumber(e.Name); ok {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// checkpointNumber reads the name of a checkpoint's folder.
+func checkpointNumber(name string) (int64, bool) {
+	digits, ok := strings.CutPrefix(name, "chk-")
+	if !ok {
+		return 0, false
+	}
+	n, err := strconv.ParseInt(digits, 10, 64)
+	return n, err == nil && n > 0
+}
+
+// read reads and judges the checkpoint that the job is to start from (B-09, B-63 to B-68, R-46).
+func (c *checkpoints) read(ctx context.Context, restore graph.Restore) (*checkpoint.Metadata, error) {
+	var meta *checkpoint.Metadata
+	err := patiently(ctx, c.insists(), func() (err error) {
+		meta, err = checkpoint.Read(ctx, c.storage, restore.Path, c.roots()...)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("restore from %q: %w", restore.Path, err)
+	}
+	job := *c.m.cfg.Job
+	if c.m.cfg.resume == nil { // else its tasks have written it, and read it with what they have
+		job.Config.StateBackend = cmp.Or(job.Config.StateBackend, c.m.cfg.StateBackend)
+	}
+	if err := checkpoint.Match(meta.CheckpointMetadata, &job, restore.AllowNonRestored); err != nil {
+		return nil, fmt.Errorf("restore from %s: %w", meta.URL, err)
+	}
+	if err := patiently(ctx, c.insists(), func() error { return meta.CheckFiles(ctx) }); err != nil {
+		return nil, fmt.Errorf("restore from %s: %w", meta.URL, err)
+	}
+	if newer := meta.Newer(ctx, c.storage); newer != "" && c.m.cfg.resume == nil {
+		c.m.log.Warn("the job starts from an older checkpoint than the latest: what was committed since is committed again", "folder", meta.URL, "latest", newer)
+	}
+	return meta, nil
+}
+
+// roots are where files of a checkpoint may be besides its own folder.
+func (c *checkpoints) roots() []string {
+	if c.settings.Directory == "" {
+		return nil
+	}
+	return []string{c.settings.Directory}
+}
+
+func (c *checkpoints) restoredFrom(now time.Time, meta *checkpoint.Metadata, claim bool) error {
+	if err := c.m.restoreSources(meta.CheckpointMetadata); err != nil {
+		return fmt.Errorf("restore from %s: %w", meta.URL, err)
+	}
+	kind, err := checkpoint.ParseKind(meta.GetKind())
+	if err != nil {
+		kind = checkpoint.Periodic
+	}
+	c.restored = meta.URL
+	c.core.Restored(now, checkpoint.Completed{
+		ID: meta.GetCheckpoint(), Kind: kind, Folder: meta.URL, At: meta.GetTimestampMillis(), Foreign: !claim, Full: meta.GetFull(),
+		Sources: meta.GetCoordinators(),
+	}, checkpoint.SharedFiles(meta.CheckpointMetadata))
+	c.m.log.Info("job starts from a checkpoint", "folder", meta.URL, keyCheckpoint, meta.GetCheckpoint(), "kind", kind)
+	return nil
+}
+
+// insists tells whether the storage is asked again for what the job starts from. People see why the job waits (P-6).
+func (c *checkpoints) insists() func(error) bool {
+	more := atMost(c.tries)
+	return func(cause error) bool {
+		c.m.ep.Run(func() { c.startWaits(cause) })
+		return !c.quits.Load() && more(cause)
+	}
+}
+
+// startWaits notes why the job does not start yet.
+func (c *checkpoints) startWaits(cause error) {
+	if !c.starting || c.over {
+		return
+	}
+	if c.waits == "" {
+		c.m.log.Warn("the job waits for the storage of its checkpoints", "folder", c.folder, keyCause, cause)
+	}
+	c.waits = fmt.Sprintf("the storage of its checkpoints, to go on from the latest: %v", cause)
+}
