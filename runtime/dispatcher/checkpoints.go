@@ -245,7 +245,7 @@ func (d *Dispatcher) masterOf(ctx context.Context, op string, rawID []byte) (Job
 }
 
 func starting(op string, r *jobManagerRunner) error {
-	return core.E(op, core.Conflict, r.id.String(), errors.New("the job is only just starting"))
+	return core.E(op, core.Unavailable, r.id.String(), errors.New("the job is only just starting: ask again"))
 }
 
 func ended(op string, a *archived) error {

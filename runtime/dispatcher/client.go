@@ -30,7 +30,7 @@ func (d *Dispatcher) expectClient(r *jobManagerRunner, within time.Duration) {
 		r.client()
 	}
 	r.client = d.endpoint.After(within, func() {
-		if d.shutting || r.cancel || r.final != nil {
+		if d.shutting || r.cancel.Load() || r.final != nil {
 			return
 		}
 		d.log.Warn("job is cancelled: its client is silent", logJob, r.job.ID)

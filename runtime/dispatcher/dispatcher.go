@@ -1,7 +1,6 @@
 package dispatcher
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -9,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +21,6 @@ import (
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/registry"
-	"github.com/flink-go/flink-go/scheduler"
 )
 
 // logJob is the log key of a job id.
@@ -31,9 +28,6 @@ const logJob = "job"
 
 // EndpointName is where a service hosts the Dispatcher.
 const EndpointName = "dispatcher"
-
-// maxWait bounds one long poll for a result; the client asks again.
-const maxWait = time.Minute
 
 // Config is what a Dispatcher needs to know. NewJobMaster and Log must be set.
 type Config struct {
@@ -460,7 +454,7 @@ func (d *Dispatcher) cancelStored(r *jobManagerRunner, done chan<- error) {
 			done <- unlessFenced("cancel job", r.job.ID.String(), err)
 			return
 		}
-		r.cancel = true
+		r.cancel.Store(true)
 		if r.master != nil && (r.move == nil || !r.move.suspending) {
 			d.cancelMaster(r)
 		}
@@ -559,145 +553,6 @@ func (d *Dispatcher) awaitRecovery(ctx context.Context, op, id string) error {
 	case <-ctx.Done():
 		return core.E(op, core.Unavailable, id, fmt.Errorf("the jobs are being recovered: %w", context.Cause(ctx)))
 	}
-}
-
-// ListJobs returns all jobs, running ones first.
-func (d *Dispatcher) ListJobs(ctx context.Context, _ *pb.ListJobsRequest) (*pb.ListJobsResponse, error) {
-	const op = "list jobs"
-	if err := d.awaitRecovery(ctx, op, ""); err != nil {
-		return nil, err
-	}
-	type view struct {
-		starting []scheduler.JobSummary
-		running  []*jobManagerRunner
-		masters  []JobMaster
-		ended    [][]byte
-	}
-	v, err := rpc.Call(ctx, d.endpoint, func() (view, error) {
-		var v view
-		for _, r := range d.runners {
-			switch {
-			case r.over:
-			case r.master != nil:
-				v.masters, v.running = append(v.masters, r.master), append(v.running, r)
-			default:
-				v.starting = append(v.starting, d.shown(r, r.picture()).Summary())
-			}
-		}
-		v.ended = d.archive.summaries()
-		for _, r := range d.refused {
-			v.ended = append(v.ended, r.summary)
-		}
-		return v, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	summaries := v.starting
-	for i, m := range v.masters {
-		if j, err := m.Snapshot(ctx); err == nil { // else it ended meanwhile: the next list shows it
-			summaries = append(summaries, d.shown(v.running[i], j).Summary())
-		}
-	}
-	slices.SortFunc(summaries, func(a, b scheduler.JobSummary) int {
-		return cmp.Or(cmp.Compare(b.Start, a.Start), bytes.Compare(a.ID[:], b.ID[:]))
-	})
-	out := &pb.ListJobsResponse{Jobs: make([][]byte, 0, len(summaries)+len(v.ended))}
-	for _, s := range summaries {
-		raw, err := json.Marshal(s)
-		if err != nil {
-			return nil, core.E(op, core.Internal, s.ID.String(), err)
-		}
-		out.Jobs = append(out.Jobs, raw)
-	}
-	out.Jobs = append(out.Jobs, v.ended...)
-	return out, nil
-}
-
-// RequestJob returns a picture of a job.
-func (d *Dispatcher) RequestJob(ctx context.Context, in *pb.RequestJobRequest) (*pb.RequestJobResponse, error) {
-	r, a, err := d.find(ctx, "request job", in.GetJobId())
-	if err != nil {
-		return nil, err
-	}
-	if a != nil {
-		raw, err := d.body(ctx, a)
-		return &pb.RequestJobResponse{Job: raw}, err
-	}
-	type view struct {
-		master  JobMaster
-		picture *scheduler.ArchivedJob
-	}
-	v, err := rpc.Call(ctx, d.endpoint, func() (view, error) {
-		if r.master != nil {
-			return view{master: r.master}, nil
-		}
-		return view{picture: r.picture()}, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	if v.master != nil {
-		if v.picture, err = v.master.Snapshot(ctx); err != nil {
-			return nil, err
-		}
-	}
-	raw, err := json.Marshal(d.shown(r, v.picture))
-	if err != nil {
-		return nil, core.E("request job", core.Internal, r.id.String(), err)
-	}
-	return &pb.RequestJobResponse{Job: raw}, nil
-}
-
-// RequestJobResult waits for the end of a job, at most wait_millis and never longer than a minute.
-func (d *Dispatcher) RequestJobResult(ctx context.Context, in *pb.RequestJobResultRequest) (*pb.RequestJobResultResponse, error) {
-	r, a, err := d.find(ctx, "request job result", in.GetJobId())
-	if err != nil {
-		return nil, err
-	}
-	if a != nil {
-		final, err := d.final(ctx, a)
-		if err != nil {
-			return nil, err
-		}
-		return resultOf(final), nil
-	}
-	wait := time.NewTimer(min(time.Duration(max(in.GetWaitMillis(), 0))*time.Millisecond, maxWait))
-	defer wait.Stop()
-	select {
-	case <-r.ended:
-		return r.result, nil
-	case <-wait.C:
-		return &pb.RequestJobResultResponse{Status: core.JobRunning.String()}, nil
-	case <-d.closing:
-		return nil, core.E("request job result", core.Unavailable, r.id.String(), errors.New("this JobManager leads no more: ask again"))
-	case <-ctx.Done():
-		return nil, rpc.ContextError(ctx, "request job result", r.id.String())
-	}
-}
-
-// RequestClusterOverview counts TaskManagers, slots and jobs.
-func (d *Dispatcher) RequestClusterOverview(ctx context.Context, _ *pb.RequestClusterOverviewRequest) (*pb.RequestClusterOverviewResponse, error) {
-	var slots SlotCount
-	if d.cfg.Slots != nil {
-		var err error
-		if slots, err = d.cfg.Slots(ctx); err != nil {
-			return nil, err
-		}
-	}
-	return rpc.Call(ctx, d.endpoint, func() (*pb.RequestClusterOverviewResponse, error) {
-		running := 0
-		for _, r := range d.runners {
-			if !r.over {
-				running++
-			}
-		}
-		n := d.archive.counts
-		return &pb.RequestClusterOverviewResponse{
-			TaskManagers: int32(slots.TaskManagers), SlotsTotal: int32(slots.Total), SlotsFree: int32(slots.Free),
-			JobsRunning: int32(running), JobsFinished: int32(n[core.JobFinished]), JobsCancelled: int32(n[core.JobCanceled]), JobsFailed: int32(n[core.JobFailed] + len(d.refused)),
-		}, nil
-	})
 }
 
 // ShutDownCluster refuses further jobs and asks the process to end.

@@ -50,7 +50,9 @@ type fakeMaster struct {
 	triggers  []string
 	location  string // of checkpoints, which are complete at once if it is set
 	newest    string // what has replaced them
-	left      error  // of Close
+	restarts  int
+	fenced    bool  // it answers no Snapshot
+	left      error // of Close
 	suspended bool
 	settles   chan struct{} // all tasks run
 	backTo    string        // the folder that its job would start from after a failure
@@ -90,6 +92,10 @@ func (m *fakeMaster) Cancel(context.Context) error {
 
 func (m *fakeMaster) Snapshot(context.Context) (*scheduler.ArchivedJob, error) {
 	a := &scheduler.ArchivedJob{ID: m.job.ID, Name: m.job.Name, Status: core.JobRunning, Graph: m.job, End: -1, Waiting: m.waits}
+	a.Restarts = m.restarts
+	if m.fenced {
+		return nil, errLost
+	}
 	if m.waits != "" {
 		a.Vertices = []scheduler.ArchivedVertex{{Subtasks: []scheduler.ArchivedSubtask{{Current: scheduler.ArchivedAttempt{State: core.ExecutionScheduled}}}}}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -293,28 +292,6 @@ func writeArchive(dir string, id core.JobID, job []byte) error {
 		return core.E("archive job", core.Internal, id.String(), err)
 	}
 	return os.Rename(path+".tmp", path)
-}
-
-// shown is the picture of a job as clients may see it: one that has ended has not before that is stored, since the next leader
-// could say otherwise.
-func (d *Dispatcher) shown(r *jobManagerRunner, picture *scheduler.ArchivedJob) *scheduler.ArchivedJob {
-	r.mu.Lock()
-	waits, moving := r.waits, r.moving
-	r.mu.Unlock()
-	out := *picture // others read it
-	if waits != "" {
-		out.Waiting = waits
-	}
-	if picture.Status.Terminal() {
-		out.Status = map[core.JobStatus]core.JobStatus{core.JobFinished: core.JobRunning, core.JobCanceled: core.JobCancelling, core.JobFailed: core.JobFailing}[picture.Status]
-		out.End = -1
-		out.Timestamps = maps.Clone(picture.Timestamps)
-		delete(out.Timestamps, picture.Status)
-	}
-	if moving {
-		out.Status = core.JobRestarting
-	}
-	return &out
 }
 
 // dissolveTimeout bounds how long the end of all jobs takes, removeTimeout how long the registry has to forget them: it may be ending,

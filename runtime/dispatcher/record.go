@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -87,12 +88,19 @@ type record struct {
 	over     error                         // the job has ended, or another session has begun
 
 	note func(change func(*pb.RegisteredJob)) // has the entry changed at leisure; set by the Dispatcher
+
+	durable    atomic.Pointer[pb.RegisteredJob] // job, for readers that must not wait for their turn
+	exceptions atomic.Pointer[[]byte]           // of the latest restart, stored or not
 }
 
 var _ jobmasterapi.Journal = (*record)(nil)
 
+var errJobEnded = errors.New("the job has ended")
+
 func newRecord(l ledger, id core.JobID, job *pb.RegisteredJob, pointers *pb.CheckpointPointers) *record {
-	return &record{ledger: l, id: id, turn: make(chan struct{}, 1), job: job, pointers: pointers}
+	r := &record{ledger: l, id: id, turn: make(chan struct{}, 1), job: job, pointers: pointers}
+	r.durable.Store(job)
+	return r
 }
 
 // do carries out what make says, again if what that began with was not what is stored. done is called with the revision before the next
@@ -159,6 +167,7 @@ func (r *record) refresh(ctx context.Context) error {
 		return err
 	}
 	r.job, r.pointers = job, pointers
+	r.durable.Store(job)
 	r.at.job, r.at.pointers = atJob, atPointers
 	return nil
 }
@@ -170,7 +179,7 @@ func (r *record) reread(ctx context.Context, key *pb.RegistryKey, into proto.Mes
 		return 0, err
 	}
 	if len(entries) == 0 {
-		r.over = core.E("change job", core.Fenced, r.id.String(), errors.New("the job has ended"))
+		r.over = core.E("change job", core.Fenced, r.id.String(), errJobEnded)
 		return 0, r.over
 	}
 	return entries[0].GetRevision(), registry.Decode(entries[0], into)
@@ -223,7 +232,10 @@ func (r *record) change(ctx context.Context, change func(*pb.RegisteredJob)) err
 		}
 		cmd.Checks = []*pb.RegistryCheck{registry.Unchanged(registry.JobKey(r.id), r.at.job)}
 		cmd.Operations = []*pb.RegistryOperation{registry.Put(registry.JobKey(r.id), changed)}
-	}, func(revision int64) { r.job, r.at.job = changed, revision })
+	}, func(revision int64) {
+		r.job, r.at.job = changed, revision
+		r.durable.Store(changed)
+	})
 }
 
 // end puts the result of the job in the place of its entries. What the job was goes into it, for whoever has to clean up.
@@ -233,7 +245,7 @@ func (r *record) end(ctx context.Context, result *pb.RegisteredResult, waits fun
 		r.replace(cmd, registry.Put(registry.ResultKey(r.id), result))
 	}, func(at int64) {
 		revision = at
-		r.over = core.E("change job", core.Fenced, r.id.String(), errors.New("the job has ended"))
+		r.over = core.E("change job", core.Fenced, r.id.String(), errJobEnded)
 	})
 	return revision, err
 }
@@ -265,9 +277,25 @@ func (r *record) Failing(cause *pb.ErrorInfo) {
 
 // Restarts implements jobmasterapi.Journal.
 func (r *record) Restarts(n int64, exceptions []byte) {
+	r.exceptions.Store(&exceptions)
 	r.note(func(job *pb.RegisteredJob) {
 		if n >= job.GetRestarts() {
 			job.Restarts, job.Exceptions = n, exceptions
+		}
+	})
+}
+
+// storeRestarts makes a restart count durable before a client sees it, so that the next leader shows no lower one.
+func (r *record) storeRestarts(ctx context.Context, n int64) error {
+	if n <= r.durable.Load().GetRestarts() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, tryTime)
+	defer cancel()
+	return r.change(ctx, func(job *pb.RegisteredJob) {
+		job.Restarts = max(job.GetRestarts(), n)
+		if e := r.exceptions.Load(); e != nil {
+			job.Exceptions = *e
 		}
 	})
 }

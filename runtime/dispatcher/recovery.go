@@ -201,7 +201,7 @@ func (d *Dispatcher) recoverJob(j recoveredJob) {
 	if at := stored.GetSubmittedMillis(); at > 0 {
 		r.submitted = time.UnixMilli(at)
 	}
-	r.cancel = stored.GetCancel()
+	r.cancel.Store(stored.GetCancel())
 	d.keep(r, j.record)
 	close(r.stored)
 	if j.err != nil {

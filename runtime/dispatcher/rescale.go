@@ -260,7 +260,7 @@ func (d *Dispatcher) suspend(r *jobManagerRunner) {
 		d.moved(r, r.moves[mv.trigger], err)
 		if mv.ended != nil {
 			mv.ended()
-		} else if r.cancel {
+		} else if r.cancel.Load() {
 			d.cancelMaster(r)
 		}
 	})
@@ -295,7 +295,7 @@ func (d *Dispatcher) succeed(r *jobManagerRunner, old JobMaster, job *graph.JobG
 		r.master, r.job = m, job
 		mv.onTrial = trial
 		d.follow(r)
-		if r.cancel {
+		if r.cancel.Load() {
 			d.cancelMaster(r)
 		}
 		if !trial {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flink-go/flink-go/core"
@@ -56,7 +57,7 @@ type jobManagerRunner struct {
 	master    JobMaster              // nil until it was made
 	masters   uint32                 // that were made after the first, or at least tried
 	broke     time.Time              // when one broke last, and another one took the job over; zero: never
-	cancel    bool                   // stored, and to be passed on to every JobMaster
+	cancel    atomic.Bool            // stored, and to be passed on to every JobMaster
 	client    func()                 // stops the timer that cancels the job when its client is silent; nil: it needs none
 	final     *scheduler.ArchivedJob // the job has ended; it counts when that is stored
 	over      bool                   // it is; the JobMaster may still be giving slots back
@@ -136,7 +137,7 @@ func (d *Dispatcher) run(r *jobManagerRunner, recovery *jobmasterapi.Recovery) {
 			return
 		}
 		r.master = m
-		if r.cancel {
+		if r.cancel.Load() {
 			d.cancelMaster(r)
 		}
 		d.follow(r)
@@ -215,7 +216,7 @@ func (d *Dispatcher) replace(r *jobManagerRunner, fault error) {
 		}
 		r.master, r.job = n.master, n.job
 		d.follow(r)
-		if r.cancel {
+		if r.cancel.Load() {
 			d.cancelMaster(r)
 		}
 	})
@@ -250,6 +251,9 @@ func startMaster(make func(*graph.JobGraph) (JobMaster, error), job *graph.JobGr
 	return m, nil
 }
 
+// resumes tells whether the job ran under an earlier JobMaster.
+func (r *jobManagerRunner) resumes() bool { return r.recovered || r.masters > 0 }
+
 // picture is what there is to see of a job whose JobMaster is not there yet.
 func (r *jobManagerRunner) picture() *scheduler.ArchivedJob {
 	at := r.submitted.UnixMilli()
@@ -257,6 +261,14 @@ func (r *jobManagerRunner) picture() *scheduler.ArchivedJob {
 		ID: r.job.ID, Name: r.job.Name, Status: core.JobInitializing, Graph: r.job, Start: at, End: -1,
 		Timestamps: map[core.JobStatus]int64{core.JobInitializing: at},
 		Vertices:   make([]scheduler.ArchivedVertex, len(r.job.Vertices)),
+	}
+	if r.resumes() {
+		a.Status = core.JobReconciling
+	}
+	if r.record != nil {
+		stored := r.record.durable.Load()
+		a.Restarts = int(stored.GetRestarts())
+		_ = json.Unmarshal(stored.GetExceptions(), &a.Exceptions) // empty before the first restart
 	}
 	for i, v := range r.job.Vertices {
 		a.Vertices[i].Subtasks = make([]scheduler.ArchivedSubtask, v.Parallelism)

@@ -1,6 +1,7 @@
 package jobmaster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,10 +129,22 @@ func operation(o checkpoint.Operation) scheduler.CheckpointOperation {
 	return out
 }
 
+// checkpointsUnknown returns an error of kind Unavailable until a takeover has read the completed checkpoints.
+func (m *JobMaster) checkpointsUnknown() error {
+	if m.taking == nil || m.taking.known {
+		return nil
+	}
+	return core.E("look up checkpoints", core.Unavailable, m.cfg.Job.ID.String(),
+		fmt.Errorf("the job is being taken over and waits for %s", cmp.Or(m.checkpoints.waits, "their metadata")))
+}
+
 // Checkpoints returns what is known of all checkpoints. It is a copy, but for the end of a job, when it is read-only.
 func (m *JobMaster) Checkpoints(ctx context.Context) (*core.CheckpointStatistics, error) {
 	if !m.isEnded() {
 		s, err := rpc.Call(ctx, m.ep, func() (*core.CheckpointStatistics, error) {
+			if err := m.checkpointsUnknown(); err != nil {
+				return nil, err
+			}
 			return m.checkpoints.core.Statistics(time.Now()), nil
 		})
 		if err == nil || !m.isEnded() {
@@ -145,6 +158,9 @@ func (m *JobMaster) Checkpoints(ctx context.Context) (*core.CheckpointStatistics
 func (m *JobMaster) Checkpoint(ctx context.Context, id int64) (*core.CheckpointStats, error) {
 	if !m.isEnded() {
 		s, err := rpc.Call(ctx, m.ep, func() (*core.CheckpointStats, error) {
+			if err := m.checkpointsUnknown(); err != nil {
+				return nil, err
+			}
 			if s := m.checkpoints.core.Details(time.Now(), id); s != nil {
 				return s, nil
 			}

@@ -262,6 +262,12 @@ func TestTakeOverWithoutStorage(t *testing.T) {
 		if a, err := m.Snapshot(t.Context()); err != nil || a.Status != core.JobReconciling || !strings.Contains(a.Waiting, errOutage.Error()) {
 			t.Errorf("the job is %s and waits for %q, %v", a.Status, a.Waiting, err)
 		}
+		if s, err := m.Checkpoints(t.Context()); core.KindOf(err) != core.Unavailable {
+			t.Errorf("statistics before the checkpoints are read: %+v, %v", s, err)
+		}
+		if _, err := m.Checkpoint(t.Context(), 1); core.KindOf(err) != core.Unavailable {
+			t.Errorf("a completed checkpoint that is not read yet: %v", err)
+		}
 		if err := m.Cancel(t.Context()); err != nil {
 			t.Fatal(err)
 		}
