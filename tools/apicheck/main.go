@@ -1,0 +1,100 @@
+// Command apicheck runs apidiff over the importable packages of two checkouts and fails on incompatible changes:
+//
+//	apicheck RELEASE_DIR CURRENT_DIR
+package main
+
+import (
+	"fmt"
+	"go/types"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+
+	"github.com/flink-go/flink-go/tools/internal/load"
+)
+
+// addedRPCMethod matches the one exception: a new method of an RPC interface, which only the runtime implements.
+var addedRPCMethod = regexp.MustCompile(`/rpc(: \w+Gateway|/proto: \w+(Client|Server))\.\w+: added$`)
+
+func main() {
+	if len(os.Args) != 3 {
+		fmt.Fprintln(os.Stderr, "usage: apicheck RELEASE_DIR CURRENT_DIR")
+		os.Exit(2)
+	}
+	changes, err := incompatibleChanges(os.Args[1], os.Args[2])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "apicheck:", err)
+		os.Exit(2)
+	}
+	if len(changes) > 0 {
+		fmt.Fprintf(os.Stderr, "Incompatible API changes (see docs/compatibility.md):\n%s\n", strings.Join(changes, "\n"))
+		os.Exit(1)
+	}
+}
+
+func incompatibleChanges(releaseDir, currentDir string) ([]string, error) {
+	release, err := importablePackages(releaseDir)
+	if err != nil {
+		return nil, err
+	}
+	current, err := importablePackages(currentDir)
+	if err != nil {
+		return nil, err
+	}
+	var changes, kept []string
+	for _, path := range slices.Sorted(maps.Keys(release)) {
+		if current[path] == nil {
+			changes = append(changes, path+": removed")
+			continue
+		}
+		kept = append(kept, path)
+		undoMoves(release[path], current[path])
+	}
+	for _, path := range kept {
+		for _, change := range apidiff.Changes(release[path], current[path]).Changes {
+			if line := path + ": " + change.Message; !change.Compatible && !addedRPCMethod.MatchString(line) {
+				changes = append(changes, line)
+			}
+		}
+	}
+	return changes, nil
+}
+
+func importablePackages(dir string) (map[string]*types.Package, error) {
+	pkgs, err := load.Module(dir, false)
+	if err != nil {
+		return nil, err
+	}
+	byPath := map[string]*types.Package{}
+	for _, pkg := range pkgs {
+		if pkg.Name != "main" && !isInternal(pkg.Types) {
+			byPath[pkg.PkgPath] = pkg.Types
+		}
+	}
+	return byPath, nil
+}
+
+func isInternal(pkg *types.Package) bool {
+	return pkg != nil && strings.Contains(pkg.Path()+"/", "/internal/")
+}
+
+// undoMoves gives a type that moved to an internal package, and left an alias behind, its released name and package.
+// apidiff compares types of other packages by name only: it would report the move, which breaks no program, and miss
+// a removed method, which does.
+func undoMoves(release, current *types.Package) {
+	for _, name := range release.Scope().Names() {
+		before, wasType := release.Scope().Lookup(name).(*types.TypeName)
+		after, isType := current.Scope().Lookup(name).(*types.TypeName)
+		if !wasType || !isType || !before.Exported() || before.IsAlias() {
+			continue
+		}
+		if moved, ok := types.Unalias(after.Type()).(*types.Named); ok && isInternal(moved.Obj().Pkg()) {
+			*moved.Obj() = *types.NewTypeName(after.Pos(), current, name, moved.Origin())
+			*after = *moved.Obj()
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"os"
+	"path"
+	"slices"
+	"testing"
+	"testing/fstest"
+)
+
+// sources maps the folder of a package to its declarations.
+type sources map[string]string
+
+func (s sources) write(t *testing.T) string {
+	t.Helper()
+	files := fstest.MapFS{"go.mod": {Data: []byte("module m\ngo 1.26\n")}}
+	for dir, code := range s {
+		files[dir+"/code.go"] = &fstest.MapFile{Data: []byte("package " + path.Base(dir) + "\n" + code)}
+	}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, files); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestIncompatibleChanges(t *testing.T) {
+	const (
+		store   = "type Store[T any] struct{}; func (Store[T]) Get() (v T) { return }"
+		alias   = `import "m/internal/state"; type Store[T any] = state.Store[T]`
+		useIt   = `import "m/api"; func Open() *api.Store[int] { return nil }`
+		gateway = "type JobGateway interface{ A() }; type Transport interface{ A() }"
+	)
+	for name, c := range map[string]struct {
+		release, current sources
+		want             []string
+	}{
+		"added function":   {sources{"api": ""}, sources{"api": "func F() {}"}, nil},
+		"removed function": {sources{"api": "func F() {}"}, sources{"api": ""}, []string{"m/api: F: removed"}},
+		"removed packages": {sources{"api": "", "internal/x": ""}, sources{"other": ""}, []string{"m/api: removed"}},
+		"moved type": {
+			sources{"api": store, "job": useIt},
+			sources{"api": alias, "job": useIt, "internal/state": store},
+			nil,
+		},
+		"moved type that lost a method": {
+			sources{"api": store},
+			sources{"api": alias, "internal/state": "type Store[T any] struct{}"},
+			[]string{"m/api: Store[T].Get: removed"},
+		},
+		"added interface methods": {
+			sources{"rpc": gateway},
+			sources{"rpc": "type JobGateway interface{ A(); B() }; type Transport interface{ A(); B() }"},
+			[]string{"m/rpc: Transport.B: added"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got, err := incompatibleChanges(c.release.write(t), c.current.write(t))
+			if err != nil || !slices.Equal(got, c.want) {
+				t.Errorf("got %q, %v; want %q", got, err, c.want)
+			}
+		})
+	}
+}
