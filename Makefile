@@ -2,10 +2,19 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 export CGO_ENABLED ?= 0
-TOOLS := $(CURDIR)/.cache/tools
-PKGS  := ./...
+TOOLS     := $(CURDIR)/.cache/tools
+MODULES    = $(dir $(shell git ls-files go.mod '*/go.mod'))
+GO_FILES   = $$(git ls-files '*.go' ':!*.pb.go' ':!*_go127.go')
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
-.PHONY: help all build demo test unit race e2e sim sim-pipelines lint fmt generate ui ui-check ui-test chaos chaos-ha chaos-pipeline stress hdfs bench bench-pipeline fuzz clean
+# All checks compile with the same flags, so each package is compiled once. Without debug information, and with fewer
+# GC cycles in the compiler, that takes less CPU time. go vet runs once, in typecheck.
+CHECKS := unit smoke test-deps lint typecheck api-check race sim e2e servers ui-test fuzz
+CHECK_FLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w -vet=off '-toolexec=env GOGC=400'
+$(CHECKS): export GOFLAGS := $(GOFLAGS) $(CHECK_FLAGS)
+
+.PHONY: $(CHECKS) help all build dist demo test test-all static-checks system-tests sim-pipelines fmt generate ui \
+  ui-check chaos chaos-ha chaos-pipeline stress bench bench-pipeline clean
 
 help: ## Show this list
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -19,15 +28,49 @@ build: ## Static binaries into bin/
 	@mkdir -p bin
 	go build -trimpath -o bin/ ./cmd/...
 
-test: lint unit race sim e2e ui-test ## Everything that must pass
+dist: ## Release archives with checksums, into dist/ (PLATFORMS="linux/amd64 ...")
+	PLATFORMS="$(PLATFORMS)" tools/dist.sh
 
-unit: ## Unit tests, in seconds
-	go vet $(PKGS)
-	go test -timeout 30m $(PKGS)
+test: unit smoke ## Every package, and a smoke test on real processes; needs only Go and make
 
-# Programs of many types take minutes to compile, and run what the tests of other packages run, too.
-race: ## Unit tests with the race detector
-	CGO_ENABLED=1 go test -race -short -timeout 40m $$(go list $(PKGS) | grep -vE '/(api/stream|examples/nexmark|internal/arch)$$')
+test-all: test test-deps ## test, plus lint, compatibility, end-to-end, real servers, browser, race detector, simulation
+	$(MAKE) -j 2 static-checks system-tests
+	$(MAKE) race sim FIRST=1001 SEEDS=1000
+
+# System tests mostly wait, so the static checks get the CPU time that they leave.
+static-checks:
+	nice -n 19 $(MAKE) -j 1 typecheck api-check lint
+
+system-tests:
+	$(MAKE) -j 1 e2e servers ui-test
+
+test-deps: ## Install what test-all needs (Debian packages need root or sudo)
+	test/e2e/servers/install.sh
+
+unit: ## The tests of every package
+	go test -count 1 -timeout 20m ./...
+
+# End-to-end tests mostly wait for timeouts and checkpoints, so more of them run at once than there are cores.
+E2E   = go test -tags e2e -count 1 -parallel 4 -timeout 40m ./test/e2e
+SMOKE = '^TestScripts$$/^(session|perjob|leader|pipeline)$$'
+
+smoke: ## A session cluster, a per-job cluster, high availability and a pipeline, on real processes (Linux)
+ifeq ($(shell uname),Linux)
+	$(E2E) -run $(SMOKE)
+else
+	@echo "SKIP: the smoke test needs Linux"
+endif
+
+e2e: ## All other tests on real processes: kills, bad input, binaries of the release (E2EFLAGS="-run ...")
+	$(E2E) -skip $(SMOKE) $(E2EFLAGS)
+
+servers: ## Checkpoint storage and topic registries on S3, GCS, HDFS and ZooKeeper servers
+	go test -tags e2e,gcs -count 1 -timeout 20m ./runtime/checkpoint/storage ./connectors/netty/zookeeper
+
+# The packages left out are slow to compile, and the tests of other packages run their concurrent code.
+race: ## Unit tests with the race detector and checkptr
+	CGO_ENABLED=1 go test -race -short -count 1 -timeout 40m \
+	  $$(go list ./... | grep -vE '/(api/stream|examples/nexmark|internal/arch)$$')
 
 SIMULATE = ../../.cache/sim.test -test.v -test.timeout 40m -test.run '^(TestSeeds|TestExactlyOnce)$$'
 
@@ -43,23 +86,27 @@ sim: ## Simulated clusters with 10,000 seeds, in two processes (SEEDS=n, SEED=n 
 sim-pipelines: ## Simulated jobs that read each other, with 10,000 seeds (SEEDS=n)
 	go test -timeout 60m ./connectors/netty -run Simulated -seeds $(or $(SEEDS),10000)
 
-e2e: build ## Real processes: clusters, kills, bad inputs
-	go test -tags e2e -timeout 80m ./test/e2e $(E2EFLAGS)
-	@# Servers that are not installed are skipped by name: test/e2e/servers/{s3,gcs,hdfs,zookeeper,prometheus,schemathesis,flink}.sh install.
-	env -u CI go test -tags e2e,gcs -timeout 20m ./runtime/checkpoint/storage ./connectors/netty/zookeeper
+lint: $(TOOLS)/golangci-lint ## gofmt, go mod tidy and golangci-lint, on all code and tests
+	@files=$$(gofmt -l $(GO_FILES)); [ -z "$$files" ] || { echo "run make fmt:" $$files; exit 1; }
+	@# unparam also parses files for newer compilers, and complains about them on standard error.
+	for module in $(MODULES); do (cd $$module && go mod tidy -diff && GOGC=200 $(TOOLS)/golangci-lint run ./...) || exit; \
+	  done 2> >(grep -v '_go127\.go:.* method must have no type parameters' >&2)
 
-lint: $(TOOLS)/golangci-lint ## gofmt, go vet, golangci-lint
-	@test -z "$$(gofmt -l $$(git ls-files '*.go' ':!*.pb.go' ':!*_go127.go'))" || { gofmt -l $$(git ls-files '*.go' ':!*.pb.go' ':!*_go127.go'); echo "run make fmt"; exit 1; }
-	@# unparam looks into files for other compilers, too, and says on standard error what it cannot read.
-	$(TOOLS)/golangci-lint run $(PKGS) 2> >(grep -v '_go127\.go:.* method must have no type parameters' >&2)
+typecheck: $(TOOLS)/crosscheck ui-check ## go vet, Go's type checker for the other release platforms, and tsc
+	go vet -tags e2e ./...
+	$(TOOLS)/crosscheck $(filter-out $(shell go env GOOS)/$(shell go env GOARCH),$(PLATFORMS))
+
+api-check: $(TOOLS)/apicheck ## The exported Go API is compatible with the release
+	cd tools && go test -count 1 ./...
+	release=$$(tools/release-source.sh) && $(TOOLS)/apicheck "$$release" .
 
 fmt: ## Format all Go files
-	gofmt -w $$(git ls-files '*.go' ':!*.pb.go' ':!*_go127.go')
+	gofmt -w $(GO_FILES)
 
 generate: $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc ## Generated code and pages (needs protoc)
 	PATH="$(TOOLS):$$PATH" protoc -I. --go_out=. --go_opt=module=github.com/flink-go/flink-go \
 	  --go-grpc_out=. --go-grpc_opt=module=github.com/flink-go/flink-go rpc/proto/*.proto
-	go generate $(PKGS)
+	go generate ./...
 
 ui: ## The dashboard, from TypeScript to web/ui/dist (needs node and npm)
 	cd web/ui && npm install --no-audit --no-fund && npm run build
@@ -67,20 +114,20 @@ ui: ## The dashboard, from TypeScript to web/ui/dist (needs node and npm)
 ui-check: ## web/ui/dist is what web/ui/src makes, and small (skips without node)
 	web/ui/check.sh
 
-ui-test: ui-check ## The dashboard in Chromium, with a real cluster (skips without node or chromium); SHOTS=dir keeps screenshots
+ui-test: ## The dashboard in Chromium, with a real cluster (skips without node or chromium); SHOTS=dir keeps screenshots
 	test/ui/run.sh
 
 chaos: ## Real processes among faults for SECONDS (default 60), from SEED
 	go run ./test/chaos -seconds $(or $(SECONDS),60) $(if $(SEED),-seed $(SEED))
 
-chaos-ha: ## JobManagers that are killed, put to sleep, cut off and lost: the long forms of R-01 to R-08, R-12, R-14, R-56 and B-53, then chaos for SECONDS (default 300), from SEED
+chaos-ha: ## The long forms of the JobManager failover and partition tests, then chaos for SECONDS (default 300), from SEED
 	FLINKGO_E2E_LONG=1 go test -tags e2e -count 1 -timeout 60m -v -run '^Test(R(01|02|03|04|05|06|08|12|14|56)|B53)_' ./test/e2e
 	go run ./test/chaos -seconds $(or $(SECONDS),300) $(if $(SEED),-seed $(SEED)) -faults kill-leader,stop-leader,end-leader,kill-jobmanager,kill-jobmanagers,kill-all,cut-jobmanager,cut-taskmanager,kill-worker,kill-taskmanager
 
-chaos-pipeline: ## A publisher and its subscriber, killed 200 times for each delivery (R-50)
+chaos-pipeline: ## A publisher and its subscriber, killed 200 times for each delivery
 	FLINKGO_E2E_LONG=1 go test -tags e2e -count 1 -timeout 60m -v -run '^TestR50_' ./test/e2e
 
-stress: ## Unaligned checkpoints among kills and rescales for SECONDS (600, R-38), then REPEATS (1000) graphs that could wait for themselves (R-40)
+stress: ## Unaligned checkpoints among kills and rescales for SECONDS (600), then REPEATS (1000) graphs that could deadlock
 	@mkdir -p .cache
 	go test -c -o .cache/task.test ./runtime/task
 	@cd runtime/task; end=$$(($$(date +%s) + $(or $(SECONDS),600))); n=0; \
@@ -88,23 +135,17 @@ stress: ## Unaligned checkpoints among kills and rescales for SECONDS (600, R-38
 	echo "R-38: $$n runs of all shapes, nothing lost, repeated or out of its order"; \
 	../../.cache/task.test -test.timeout 3h -test.failfast -test.run '^TestR40' -test.count $$((($(or $(REPEATS),1000) + 29) / 30)) && echo "R-40: $(or $(REPEATS),1000) graphs, none waited for itself"
 
-hdfs: ## Checkpoint storage on a real HDFS, which it installs (needs Java 17 and Maven)
-	test/e2e/servers/hdfs.sh install
-	env -u CI go test -tags e2e -count 1 -timeout 10m -v ./runtime/checkpoint/storage
-
 bench: build ## Benchmarks beside Apache Flink (FLINK_HOME=dir of a 2.2.1 distribution); see docs/benchmarks.md
 	bench/run.sh $(BENCH)
 
 bench-pipeline: ## Job pipelines beside bare TCP, Kafka and NATS; with KILLS=n how soon records flow again; see docs/benchmarks.md
 	bench/pipeline.sh
 
-fuzz: ## Each fuzz target for FUZZTIME (default 20s)
-	@go list -f '{{.Dir}}' $(PKGS) | while read -r d; do \
-	  grep -hoE '^func Fuzz[A-Za-z0-9_]+' "$$d"/*_test.go 2>/dev/null | sed 's/func //' | while read -r f; do \
-	    echo "== $$d $$f"; (cd "$$d" && go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(or $(FUZZTIME),20s) .); done; done
+fuzz: ## Each fuzz target for FUZZTIME (default 20s); FUZZ=regexp selects targets
+	tools/fuzz.sh $(or $(FUZZTIME),20s) '$(FUZZ)'
 
 clean: ## Remove what make made
-	rm -rf bin .cache
+	rm -rf bin dist .cache
 
 # Tools are pinned in tools/go.mod.
 $(TOOLS)/golangci-lint: tools/go.mod
@@ -118,3 +159,6 @@ $(TOOLS)/protoc-gen-go: tools/go.mod
 $(TOOLS)/protoc-gen-go-grpc: tools/go.mod
 	@mkdir -p $(TOOLS)
 	cd tools && go build -o $@ google.golang.org/grpc/cmd/protoc-gen-go-grpc
+
+$(TOOLS)/apicheck $(TOOLS)/crosscheck: tools/go.mod $(wildcard tools/*/*.go tools/internal/*/*.go)
+	cd tools && go build -o $@ ./$(@F)

@@ -257,3 +257,31 @@ func TestHalfAFrameHoldsNobody(t *testing.T) {
 	c.fail(errClosed)
 	<-c.done
 }
+
+// A task that reads its connection itself and is busy for long does not keep a barrier from being seen.
+func TestBusyTaskGivesTheConnectionBack(t *testing.T) {
+	p := newPair(t)
+	defer p.close()
+	c := p.lend()
+	held, resume := make(chan struct{}), make(chan struct{})
+	p.gate.Run(func() { close(held); <-resume })
+	<-held
+	defer close(resume)
+	b := &operator.Barrier{ID: 1, Unaligned: true}
+	p.link.Stream.Send(operator.AppendBarrier(make([]byte, frame.HeaderSize), b), &frame.Header{Kind: frame.Barrier, Arg: 1})
+	p.out.Flush()
+	seen := func() bool {
+		p.gate.mu.Lock()
+		defer p.gate.mu.Unlock()
+		return len(p.gate.in) > 0
+	}
+	tick, deadline := time.NewTicker(10*time.Millisecond), time.After(time.Minute)
+	defer tick.Stop()
+	for !seen() {
+		select {
+		case <-tick.C:
+		case <-deadline:
+			t.Fatalf("the barrier was not seen, lent: %v", c.lent.to.Load() != nil)
+		}
+	}
+}

@@ -246,11 +246,6 @@ func pause(ctx context.Context, d time.Duration) {
 
 const diskSize = 96 << 20
 
-// ownFileSystem puts a small file system below a folder, so that it can be full without harm. It needs root.
-func ownFileSystem(dir string) error {
-	return syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", diskSize))
-}
-
 func mounted(dir string) bool {
 	var own, above syscall.Statfs_t
 	return syscall.Statfs(dir, &own) == nil && syscall.Statfs(dir+"/..", &above) == nil && own.Fsid != above.Fsid

@@ -110,7 +110,7 @@ func round(ctx context.Context, o options, seed uint64, dir string, t *tally) er
 		return err
 	}
 	if err := ownFileSystem(filepath.Join(dir, "checkpoints")); err == nil {
-		defer func() { _ = syscall.Unmount(filepath.Join(dir, "checkpoints"), syscall.MNT_DETACH) }()
+		defer func() { _ = unmount(filepath.Join(dir, "checkpoints")) }()
 	}
 	m, err := machine.Start(machine.Options{Dir: dir, Bin: o.bin, JobManagers: p.jobManagers, TaskManagers: 3, Networks: machine.NoNetworks() == nil})
 	if m != nil {

@@ -14,6 +14,7 @@ import (
 // TestChaos is a short run of the audit program among faults of real processes: what it commits is exact (P-2). `make chaos`
 // runs longer.
 func TestChaos(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(binDir, "chaos"), "-seed", "42", "-seconds", "30", "-bin", binDir)

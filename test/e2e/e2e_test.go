@@ -24,6 +24,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/flink-go/flink-go/internal/prereq"
 	"github.com/flink-go/flink-go/test/chaos/machine"
 )
 
@@ -43,14 +44,13 @@ func run(m *testing.M) int {
 	if binDir = os.Getenv("FLINKGO_E2E_BIN"); binDir != "" { // built already
 		return m.Run()
 	}
-	dir, err := os.MkdirTemp("", "flink-go-e2e-")
-	if err != nil {
+	// The directory outlives the run, so that the next one links only the programs that changed.
+	var err error
+	if binDir, err = filepath.Abs("../../.cache/e2e"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	binDir = dir
-	build := exec.Command("go", append([]string{"build", "-trimpath", "-o", dir}, programs...)...)
+	build := exec.Command("go", append([]string{"build", "-o", binDir + "/"}, programs...)...)
 	build.Dir, build.Env = "../..", append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build programs: %v\n%s", err, out)
@@ -60,6 +60,7 @@ func run(m *testing.M) int {
 }
 
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata",
 		RequireExplicitExec: true,
@@ -68,6 +69,9 @@ func TestScripts(t *testing.T) {
 		Condition: func(cond string) (bool, error) {
 			if cond != "root" {
 				return false, fmt.Errorf("unknown condition %s", cond)
+			}
+			if os.Getuid() != 0 && prereq.Required() {
+				return false, errors.New("this script needs root")
 			}
 			return os.Getuid() == 0, nil
 		},

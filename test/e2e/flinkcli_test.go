@@ -11,12 +11,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/flink-go/flink-go/internal/prereq"
 )
 
 // TestFlinkCLI: the command line of an unmodified Apache Flink, of the distribution that FLINK_HOME names or servers/flink.sh
 // installed, works against a cluster: it lists, takes checkpoints and savepoints, removes them, stops and cancels, with its own
 // words and exit codes.
 func TestFlinkCLI(t *testing.T) {
+	t.Parallel()
 	home := os.Getenv("FLINK_HOME")
 	if home == "" {
 		var why strings.Builder
@@ -24,7 +27,7 @@ func TestFlinkCLI(t *testing.T) {
 		cmd.Stderr = &why
 		out, err := cmd.Output()
 		if err != nil {
-			t.Skip("the command line of Apache Flink is not tried: " + strings.TrimSpace(why.String()))
+			prereq.Missing(t, strings.TrimSpace(why.String()))
 		}
 		home = strings.TrimSpace(string(out))
 	}

@@ -55,11 +55,7 @@ func TestManyJobs(t *testing.T) {
 		}
 		return n / 1e9
 	}
-	began, used := time.Now(), cpu()
-	idle := time.NewTimer(10 * time.Second) // nobody looks
-	<-idle.C
-	t.Logf("%d jobs of %d vertices: the JobManager takes %.1f %% of a CPU when nobody looks", jobs, vertices, 100*(cpu()-used)/time.Since(began).Seconds())
-	used = cpu()
+	used := cpu()
 	const rounds = 10
 	for range rounds { // as a dashboard does
 		took[ownWork] = append(took[ownWork], work())

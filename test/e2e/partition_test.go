@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/prereq"
 	"github.com/flink-go/flink-go/rpc/wire"
 	"github.com/flink-go/flink-go/runtime/registry"
 	"github.com/flink-go/flink-go/runtime/registry/registrytest"
@@ -27,7 +28,7 @@ import (
 func apart(t *testing.T) machine.Options {
 	t.Helper()
 	if err := machine.NoNetworks(); err != nil {
-		t.Skip(err)
+		prereq.Missing(t, err.Error())
 	}
 	return machine.Options{JobManagers: 3, Networks: true, Settings: []string{"rest.await-leader-timeout=100 ms"}}
 }
@@ -49,6 +50,7 @@ func (r *running) cut(lost bool, from []*machine.Process, to ...*machine.Process
 // One configuration for all machines, as docs/high-availability.md has it, is enough: each JobManager answers for the one that leads, and tells what
 // tasks on other machines measure.
 func TestR04_MachinesWithOneConfiguration(t *testing.T) {
+	t.Parallel()
 	r := startOn(t, apart(t))
 	id, err := core.ParseJobID(r.job)
 	if err != nil {
@@ -73,6 +75,7 @@ func TestR04_MachinesWithOneConfiguration(t *testing.T) {
 // The leader is cut off from the other JobManagers, and not from TaskManagers and clients: it confirms nothing more and steps down, tasks follow the next
 // one and run on.
 func TestR04_LeaderIsCutOff(t *testing.T) {
+	t.Parallel()
 	r := startOn(t, apart(t))
 	before := r.attempts()
 	old := r.leader()
@@ -104,6 +107,7 @@ func TestR04_LeaderIsCutOff(t *testing.T) {
 // The leader receives what the other JobManagers send, and what it sends is lost; then the inverse. There are two changes of leader at most, and
 // checkpoints go on.
 func TestR05_OneWayLoss(t *testing.T) {
+	t.Parallel()
 	r := startOn(t, apart(t))
 	before := r.attempts()
 	for _, way := range []string{"sends", "receives"} {
@@ -155,6 +159,7 @@ func (r *running) loseOneWay(way string) (changes int) {
 
 // TaskManagers do not reach each other, and all heartbeats arrive: the tasks fail after a minute (B-53), and not when the system gives the connections up.
 func TestB53_TaskManagersAreCutOffFromEachOther(t *testing.T) {
+	t.Parallel()
 	if !long() {
 		t.Skip("takes more than a minute; FLINKGO_E2E_LONG=1 runs it")
 	}
@@ -173,6 +178,7 @@ func TestB53_TaskManagersAreCutOffFromEachOther(t *testing.T) {
 // Clients write and read the registry through all JobManagers while these are killed (one, or all at once), put to sleep and cut off, both ways or one way. Whatever they were
 // answered, there is one order that explains it, and who watches misses nothing. SEED and SECONDS repeat and prolong it.
 func TestR14_RegistryIsLinearizable(t *testing.T) {
+	t.Parallel()
 	o := apart(t)
 	seed := uint64(time.Now().UnixNano())
 	if n, err := strconv.ParseUint(os.Getenv("SEED"), 10, 64); err == nil {

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/flink-go/flink-go/internal/prereq"
 )
 
 // measuredCluster is a cluster of two TaskManagers with a job, all of which serve their metrics to Prometheus.
@@ -117,6 +119,7 @@ func dashboard(t *testing.T) []string {
 // TestPrometheus: a real Prometheus scrapes a cluster, finds no fault in what it reads, and the dashboard that ships shows
 // something in every panel.
 func TestPrometheus(t *testing.T) {
+	t.Parallel()
 	queries := dashboard(t)
 	// What Apache Flink 2.2.1 has of a job like this one, but for what docs/metrics.md says is not there; and what the dashboard names.
 	names, err := os.ReadFile("testdata/prometheus/flink-metrics.txt")
@@ -145,11 +148,7 @@ func TestPrometheus(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := exec.LookPath("prometheus"); err != nil {
-		const how = "Prometheus is not installed: test/e2e/servers/prometheus.sh install"
-		if os.Getenv("CI") != "" {
-			t.Fatal(how)
-		}
-		t.Skip(how)
+		prereq.Missing(t, "Prometheus is not installed: test/e2e/servers/prometheus.sh install")
 	}
 	for _, page := range c.pages {
 		checkPage(t, page)

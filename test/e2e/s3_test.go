@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/flink-go/flink-go/internal/prereq"
 )
 
 // server starts one of the servers of the folder servers for a test, and returns its address. One that is not installed skips the test, or
@@ -25,8 +27,8 @@ func server(t *testing.T, name string) string {
 	start := exec.CommandContext(t.Context(), "bash", script, "start")
 	start.Stderr = &stderr
 	out, err := start.Output()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 && os.Getenv("CI") == "" {
-		t.Skip(strings.TrimSpace(stderr.String()))
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 {
+		prereq.Missing(t, strings.TrimSpace(stderr.String()))
 	}
 	if err != nil {
 		t.Fatalf("start %s: %v\n%s", name, err, &stderr)
@@ -41,6 +43,7 @@ func server(t *testing.T, name string) string {
 
 // TestS3 runs the script of jobs whose checkpoints are in S3.
 func TestS3(t *testing.T) {
+	t.Parallel()
 	endpoint := server(t, "s3")
 	testscript.Run(t, testscript.Params{
 		Files: []string{"testdata/servers/s3.txtar"}, RequireExplicitExec: true, Cmds: commands,

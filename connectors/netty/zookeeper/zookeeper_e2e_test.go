@@ -20,6 +20,7 @@ import (
 	"github.com/flink-go/flink-go/connectors/netty/registertest"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/leaktest"
+	"github.com/flink-go/flink-go/internal/prereq"
 )
 
 const script = "../../../test/e2e/servers/zookeeper.sh"
@@ -43,8 +44,8 @@ func server(t *testing.T, how string) string {
 	cmd := exec.CommandContext(ctx, script, how)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 && os.Getenv("CI") == "" {
-		t.Skip(strings.TrimSpace(stderr.String()))
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 {
+		prereq.Missing(t, strings.TrimSpace(stderr.String()))
 	}
 	if err != nil {
 		t.Fatalf("%s ZooKeeper: %v\n%s", how, err, &stderr)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/prereq"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage/hdfs"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage/s3"
@@ -62,8 +63,8 @@ func address(t *testing.T, name string) string {
 	cmd := exec.CommandContext(ctx, "bash", script(name), "start")
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 && os.Getenv("CI") == "" {
-		t.Skip(strings.TrimSpace(stderr.String()))
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 {
+		prereq.Missing(t, strings.TrimSpace(stderr.String()))
 	}
 	if err != nil {
 		t.Fatalf("start %s: %v\n%s", name, err, &stderr)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 )
 
 // network makes each process of a cluster a machine of its own for the others: a network namespace with one address, on a bridge by
@@ -57,9 +58,13 @@ func all(commands ...[]string) error {
 	return nil
 }
 
+var networksCreated atomic.Uint32
+
 func newNetwork() (*network, error) {
 	var b [3]byte
 	_, _ = rand.Read(b[:]) // it never fails
+	// Tests of one process run in parallel and must not share a subnet.
+	b[1] = byte(os.Getpid()) + byte(networksCreated.Add(1))
 	n := &network{id: fmt.Sprintf("fg%x", b)}
 	return n, all(
 		[]string{"link", "add", n.id, "type", "bridge"},

@@ -9,6 +9,15 @@ mkdir -p "$BIN" "$LIB" "$RUN" "$DATA"
 
 missing() { echo "$1 is not installed: run $0 install" >&2; exit 3; }
 
+as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
+
+# apt_install PACKAGE...: install Debian packages
+apt_install() {
+  command -v apt-get >/dev/null || { echo "install the equivalents of these Debian packages: $*" >&2; exit 1; }
+  as_root apt-get update -qq
+  as_root env DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "$@" >/dev/null
+}
+
 alive() { [ -s "$RUN/$1.pid" ] && kill -0 "$(cat "$RUN/$1.pid")" 2>/dev/null; }
 
 # background NAME CMD...: start CMD in a session of its own, its output in $RUN/NAME.log, unless it runs already

@@ -5,10 +5,8 @@ PORT=${PROM_PORT:-19090} TOP=$DATA/prometheus
 case ${1:-} in
 install)
   command -v prometheus >/dev/null && command -v promtool >/dev/null && exit 0
-  apt-get update -qq
-  # promtool comes with it. The service that the package has is not needed.
-  DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends prometheus >/dev/null
-  if command -v systemctl >/dev/null; then systemctl disable --now prometheus >/dev/null 2>&1 || true; fi ;;
+  apt_install prometheus # includes promtool; the service it starts is not needed
+  if command -v systemctl >/dev/null; then as_root systemctl disable --now prometheus >/dev/null 2>&1 || true; fi ;;
 start)
   command -v prometheus >/dev/null || missing Prometheus
   rm -rf "$TOP"

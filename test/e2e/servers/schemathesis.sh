@@ -9,8 +9,7 @@ case ${1:-} in
 install)
   if ready; then exit 0; fi
   if ! python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null; then
-    apt-get update -qq
-    DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends python3 python3-venv >/dev/null
+    apt_install python3 python3-venv
   fi
   rm -rf "$VENV"
   python3 -m venv "$VENV"

@@ -1,0 +1,19 @@
+#!/usr/bin/env bash
+# Installs the tools and servers that `make test-all` needs. Whatever is already there is kept.
+. "$(dirname "$0")/lib.sh"
+packages=()
+need() { command -v "$1" >/dev/null || packages+=("${@:2}"); }
+need gcc gcc libc6-dev # the race detector
+need curl curl
+need ip iproute2   # network partitions
+need strace strace # slow disks
+need java default-jre-headless
+need mvn maven
+need pip3 python3-pip
+need node nodejs
+need npm npm
+need chromium chromium
+[ ${#packages[@]} = 0 ] || apt_install "${packages[@]}"
+for server in s3 gcs hdfs zookeeper flink prometheus schemathesis; do
+  "$HERE/$server.sh" install
+done
