@@ -1,9 +1,10 @@
 package codec
 
 import (
-	"fmt"
 	"reflect"
-	"unsafe"
+
+	"github.com/flink-go/flink-go/internal/rawmem"
+	"github.com/flink-go/flink-go/internal/serde"
 )
 
 // Codec encodes and decodes records of type T. It may be used from any goroutine.
@@ -34,126 +35,55 @@ type Decoder interface {
 
 // For returns the codec of T, or an error that names the path of what cannot be encoded.
 func For[T any]() (Codec[T], error) {
-	p, err := compile(reflect.TypeFor[T]())
+	t, err := typeOf((*T)(nil))
 	if err != nil {
 		return nil, err
 	}
-	switch {
-	case p.plain:
-		return plainCodec[T]{}, nil
-	case len(p.ops) == 1 && p.ops[0].kind == opString && p.typ.Kind() == reflect.String:
-		return stringCodec[T]{}, nil
-	}
-	return &planCodec[T]{p}, nil
+	return &typed[T]{t}, nil
 }
+
+// Errors of decoding; they come wrapped with the type and place.
+var (
+	ErrShort = serde.ErrShort
+	ErrDeep  = serde.ErrDeep
+)
 
 // Plain tells that a T in memory is its encoded form: it has no pointers, no padding and no bools. A []T can then be
 // copied to and from frames as a whole.
 func Plain[T any]() bool {
-	p, err := compile(reflect.TypeFor[T]())
-	return err == nil && p.plain
+	t, err := typeOf((*T)(nil))
+	return err == nil && t.Plain()
 }
 
 // Aliases tells whether decoded values of T may point into the bytes that they were decoded from, so that those must
 // neither be changed nor used again.
 func Aliases[T any]() bool {
-	p, err := compile(reflect.TypeFor[T]())
-	return err != nil || p.aliases
+	t, err := typeOf((*T)(nil))
+	return err != nil || t.Aliases()
 }
 
-// planCodec walks a plan.
-type planCodec[T any] struct{ plan *plan }
+// elem returns T for a *T. Unlike reflect.TypeFor it is not instantiated for every record type.
+func elem(pointer any) reflect.Type { return reflect.TypeOf(pointer).Elem() }
 
-func (c *planCodec[T]) Append(dst []byte, v *T) []byte {
-	return c.plan.encode(dst, unsafe.Pointer(v), 0)
-}
+func typeOf(pointer any) (*serde.Type, error) { return serde.Of(elem(pointer)) }
 
-func (c *planCodec[T]) AppendAll(dst []byte, vs []T) []byte {
-	for i := range vs {
-		dst = c.plan.encode(dst, unsafe.Pointer(&vs[i]), 0)
+// typed implements Codec.
+type typed[T any] struct{ t *serde.Type }
+
+func (c *typed[T]) Append(dst []byte, v *T) []byte { return c.t.AppendAt(dst, rawmem.Pointer(v)) }
+
+func (c *typed[T]) AppendAll(dst []byte, vs []T) []byte {
+	if len(vs) == 0 {
+		return dst
 	}
-	return dst
+	return c.t.AppendAllAt(dst, rawmem.Pointer(&vs[0]), len(vs))
 }
 
-func (c *planCodec[T]) Decode(src []byte, v *T) (int, error) {
-	n, err := c.plan.decode(src, 0, unsafe.Pointer(v), 0)
-	if err != nil {
-		return 0, fmt.Errorf("decode %s: %w", c.plan.typ, err)
+func (c *typed[T]) Decode(src []byte, v *T) (int, error) { return c.t.DecodeAt(src, rawmem.Pointer(v)) }
+
+func (c *typed[T]) DecodeAll(src []byte, vs []T) (int, error) {
+	if len(vs) == 0 {
+		return 0, nil
 	}
-	return n, nil
-}
-
-func (c *planCodec[T]) DecodeAll(src []byte, vs []T) (int, error) {
-	n := 0
-	for i := range vs {
-		var err error
-		if n, err = c.plan.decode(src, n, unsafe.Pointer(&vs[i]), 0); err != nil {
-			return 0, fmt.Errorf("decode %s, record %d of %d: %w", c.plan.typ, i, len(vs), err)
-		}
-	}
-	return n, nil
-}
-
-// plainCodec copies memory.
-type plainCodec[T any] struct{}
-
-func (plainCodec[T]) Append(dst []byte, v *T) []byte {
-	return append(dst, unsafe.Slice((*byte)(unsafe.Pointer(v)), unsafe.Sizeof(*v))...)
-}
-
-func (plainCodec[T]) AppendAll(dst []byte, vs []T) []byte { return append(dst, rawBytes(vs)...) }
-
-func (plainCodec[T]) Decode(src []byte, v *T) (int, error) {
-	size := int(unsafe.Sizeof(*v))
-	if len(src) < size {
-		return 0, fmt.Errorf("decode %s: %w: %d bytes, need %d", reflect.TypeFor[T](), ErrShort, len(src), size)
-	}
-	return copy(unsafe.Slice((*byte)(unsafe.Pointer(v)), size), src), nil
-}
-
-func (plainCodec[T]) DecodeAll(src []byte, vs []T) (int, error) {
-	raw := rawBytes(vs)
-	if len(src) < len(raw) {
-		return 0, fmt.Errorf("decode %d of %s: %w: %d bytes, need %d", len(vs), reflect.TypeFor[T](), ErrShort, len(src), len(raw))
-	}
-	return copy(raw, src), nil
-}
-
-// rawBytes is the memory of vs.
-func rawBytes[T any](vs []T) []byte {
-	var t T
-	return unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(vs))), len(vs)*int(unsafe.Sizeof(t)))
-}
-
-// stringCodec is the plan of string types spelled out, because they are most of what text programs exchange.
-type stringCodec[T any] struct{}
-
-func (stringCodec[T]) Append(dst []byte, v *T) []byte {
-	return appendString(dst, *(*string)(unsafe.Pointer(v)))
-}
-
-func (stringCodec[T]) AppendAll(dst []byte, vs []T) []byte {
-	for i := range vs {
-		dst = appendString(dst, *(*string)(unsafe.Pointer(&vs[i])))
-	}
-	return dst
-}
-
-func (stringCodec[T]) Decode(src []byte, v *T) (int, error) {
-	n, err := decodeString(src, 0, (*string)(unsafe.Pointer(v)))
-	if err != nil {
-		return 0, fmt.Errorf("decode %s: %w", reflect.TypeFor[T](), err)
-	}
-	return n, nil
-}
-
-func (stringCodec[T]) DecodeAll(src []byte, vs []T) (int, error) {
-	n := 0
-	for i := range vs {
-		var err error
-		if n, err = decodeString(src, n, (*string)(unsafe.Pointer(&vs[i]))); err != nil {
-			return 0, fmt.Errorf("decode %s, record %d of %d: %w", reflect.TypeFor[T](), i, len(vs), err)
-		}
-	}
-	return n, nil
+	return c.t.DecodeAllAt(src, rawmem.Pointer(&vs[0]), len(vs))
 }

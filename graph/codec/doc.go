@@ -11,6 +11,6 @@
 // The byte format is described in docs/design/codecs-and-tables.md and held by golden files in testdata. Decoding
 // trusts nothing: every length is compared with what is left before memory is made for it.
 //
-// Everything here is immutable after it was made and may be used from any goroutine. Read codec.go first, then
-// plan.go; encode.go and decode.go are the two loops.
+// Everything here is immutable after it was made and may be used from any goroutine. This package is the typed API;
+// internal/serde does the work, without type parameters, so that it is compiled only once.
 package codec

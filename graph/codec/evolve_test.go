@@ -8,9 +8,10 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unsafe"
 
 	"pgregory.net/rapid"
+
+	"github.com/flink-go/flink-go/internal/serde"
 )
 
 // flat are types without parts.
@@ -75,9 +76,9 @@ func drawChange(rt *rapid.T, t reflect.Type, key bool) reflect.Type {
 	switch {
 	case t == reflect.TypeFor[time.Time](), t == reflect.TypeFor[word](), t == reflect.TypeFor[[]byte]():
 		return t
-	case numbers[t.Kind().String()].class != 0:
+	case isNumber(t):
 		to := rapid.SampledFrom(flat[1:15]).Draw(rt, "number")
-		if fits(schemaOf(t, nil), schemaOf(to, nil)) && (!key || to.Kind() < reflect.Float32) {
+		if Compatible(mustType(t).Schema(), mustType(to).Schema()).Err() == nil && (!key || to.Kind() < reflect.Float32) {
 			return to
 		}
 		return t
@@ -190,7 +191,7 @@ func migrated(from reflect.Value, t reflect.Type) reflect.Value {
 	switch {
 	case from.Type() == t:
 		return from
-	case numbers[t.Kind().String()].class != 0:
+	case isNumber(t):
 		return from.Convert(t)
 	}
 	switch t.Kind() {
@@ -222,7 +223,7 @@ func migrated(from reflect.Value, t reflect.Type) reflect.Value {
 			f := t.Field(i)
 			old := from.FieldByName(f.Name)
 			if !old.IsValid() {
-				for _, name := range formerNames(f.Tag) {
+				for name := range strings.SplitSeq(strings.TrimPrefix(f.Tag.Get("state"), "was="), "|") {
 					if _, still := t.FieldByName(name); !still && !old.IsValid() {
 						old = from.FieldByName(name)
 					}
@@ -248,7 +249,7 @@ func TestCompatibleTypesAreRead(t *testing.T) {
 		if rapid.IntRange(0, 4).Draw(rt, "unrelated") == 0 {
 			now = drawStruct(rt, 2)
 		}
-		text, err := json.Marshal(schemaOf(was, nil))
+		text, err := json.Marshal(mustType(was).Schema())
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -256,13 +257,13 @@ func TestCompatibleTypesAreRead(t *testing.T) {
 		if err := json.Unmarshal(text, old); err != nil {
 			rt.Fatal(err)
 		}
-		p, err := compile(was)
+		p, err := serde.Of(was)
 		if err != nil {
 			rt.Fatal(err)
 		}
 		in := reflect.New(was)
 		drawValue(rt, in.Elem(), 3)
-		src := p.encode(nil, in.UnsafePointer(), 0)
+		src := p.Append(nil, in.Interface())
 
 		skip, err := Skipper(old)
 		if err != nil {
@@ -272,8 +273,8 @@ func TestCompatibleTypesAreRead(t *testing.T) {
 			rt.Fatalf("skipped %d of %d bytes of %v: %v", n, len(src), was, err)
 		}
 
-		c := Compatible(old, schemaOf(now, nil))
-		conv, err := migrate(old, now, false)
+		c := Compatible(old, mustType(now).Schema())
+		conv, err := mustType(now).Reader(old)
 		if (c.Err() == nil) != (err == nil) {
 			rt.Fatalf("%v to %v: the check says %v, the plan %v", was, now, c.Err(), err)
 		}
@@ -284,7 +285,7 @@ func TestCompatibleTypesAreRead(t *testing.T) {
 		yes++
 		out := reflect.New(now)
 		drawValue(rt, out.Elem(), 1) // all of it is overwritten
-		n, err := conv.read(src, 0, out.UnsafePointer(), 0)
+		n, err := conv.Decode(src, out.Interface())
 		if err != nil || n != len(src) {
 			rt.Fatalf("%v to %v: read %d of %d bytes: %v", was, now, n, len(src), err)
 		}
@@ -433,8 +434,8 @@ func FuzzMigration(f *testing.F) {
 		schema any
 		src    []byte
 	}{
-		{schemaOf(reflect.TypeFor[everything](), nil), (&planCodec[everything]{mustPlan[everything]()}).Append(nil, &e)},
-		{schemaOf(reflect.TypeFor[tree](), nil), (&planCodec[tree]{mustPlan[tree]()}).Append(nil, e.Tree)},
+		{mustType(reflect.TypeFor[everything]()).Schema(), mustType(reflect.TypeFor[everything]()).Append(nil, &e)},
+		{mustType(reflect.TypeFor[tree]()).Schema(), mustType(reflect.TypeFor[tree]()).Append(nil, e.Tree)},
 	} {
 		text, err := json.Marshal(add.schema)
 		if err != nil {
@@ -460,21 +461,23 @@ func FuzzMigration(f *testing.F) {
 			ByInt map[int64][]string
 			New   string
 		}
-		conv, err := migrate(s, reflect.TypeFor[small](), false)
-		if (err == nil) != (Compatible(s, schemaOf(reflect.TypeFor[small](), nil)).Err() == nil) {
+		conv, err := mustType(reflect.TypeFor[small]()).Reader(s)
+		if (err == nil) != (Compatible(s, mustType(reflect.TypeFor[small]()).Schema()).Err() == nil) {
 			t.Fatalf("the check and the plan differ: %v", err)
 		}
 		if err == nil {
 			var out small
-			if n, err := conv.read(src, 0, unsafe.Pointer(&out), 0); err == nil && n > len(src) {
+			if n, err := conv.Decode(src, &out); err == nil && n > len(src) {
 				t.Fatalf("read %d of %d bytes", n, len(src))
 			}
 		}
 	})
 }
 
-func mustPlan[T any]() *plan {
-	p, err := compile(reflect.TypeFor[T]())
+func isNumber(t reflect.Type) bool { return t.Kind() >= reflect.Int && t.Kind() <= reflect.Complex128 }
+
+func mustType(t reflect.Type) *serde.Type {
+	p, err := serde.Of(t)
 	if err != nil {
 		panic(err)
 	}

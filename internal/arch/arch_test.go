@@ -130,8 +130,8 @@ func allowed(pkg string) ([]string, bool) {
 	return l, ok
 }
 
-// Every package may import these; they import nothing of the project.
-var utilities = []string{"internal/clip", "internal/fsync", "internal/retry"}
+// Every package may import these; they import only each other.
+var utilities = []string{"internal/clip", "internal/fsync", "internal/rawmem", "internal/retry", "internal/serde"}
 
 // Tests may import more: this serves tests only.
 var testOnly = []string{"internal/sim"}

@@ -1,10 +1,12 @@
-package codec
+package serde
 
 import (
 	"fmt"
 	"reflect"
 	"time"
 	"unsafe"
+
+	"github.com/flink-go/flink-go/internal/rawmem"
 )
 
 // hashKind is what a step of a hash plan does.
@@ -25,42 +27,54 @@ type hashStep struct {
 	size uintptr
 }
 
-// HashFor returns the hash function of a key type, the same in every process and on every machine. It refuses keys
-// that mean nothing to another process, pointers, interfaces and channels, naming the path. The function panics with
-// ErrNaNKey for a NaN. An integer hashes as its value, whatever its size.
-func HashFor[K comparable]() (func(*K) uint64, error) {
-	t := reflect.TypeFor[K]()
+// Hasher hashes the keys of one type, with the same result in every process. It panics with ErrNaNKey for a NaN.
+type Hasher struct {
+	// At hashes the key at an address.
+	At      func(k unsafe.Pointer) uint64
+	pointer rawmem.TypeID
+}
+
+// Hash hashes *k.
+func (h *Hasher) Hash(k any) uint64 { return h.At(h.pointer.Address(k)) }
+
+// HasherOf returns the hasher of a key type, or an error with the path of the part that cannot be in a key.
+func HasherOf(t reflect.Type) (*Hasher, error) {
 	steps, err := hashSteps(nil, t, 0, typeName(t))
 	if err != nil {
 		return nil, err
 	}
+	hasher := &Hasher{pointer: rawmem.PointerID(t)}
 	if len(steps) == 1 && steps[0].off == 0 {
-		return hashOne[K](steps[0]), nil
+		hasher.At = hashOne(steps[0])
+		return hasher, nil
 	}
-	return func(k *K) uint64 {
+	hasher.At = func(k unsafe.Pointer) uint64 {
 		h := uint64(mul0)
 		for i := range steps {
-			h = join(h, steps[i].hash(unsafe.Pointer(k)))
+			h = join(h, steps[i].hash(k))
 		}
 		return h
-	}, nil
+	}
+	return hasher, nil
 }
 
-// hashOne returns the function of a key that is one step.
-func hashOne[K comparable](s hashStep) func(*K) uint64 {
+// hashOne returns the function of a key that is one step. Inlining it would stop calls in the closures from being inlined.
+//
+//go:noinline
+func hashOne(s hashStep) func(unsafe.Pointer) uint64 {
 	switch {
 	case s.kind == hashString:
-		return func(k *K) uint64 { return String(*(*string)(unsafe.Pointer(k))) }
+		return func(k unsafe.Pointer) uint64 { return HashString(*(*string)(k)) }
 	case (s.kind == hashSigned || s.kind == hashRun) && s.size == 8:
-		return func(k *K) uint64 { return mix64(*(*uint64)(unsafe.Pointer(k))) }
+		return func(k unsafe.Pointer) uint64 { return mix64(*(*uint64)(k)) }
 	case s.kind == hashSigned && s.size == 4:
-		return func(k *K) uint64 { return mix64(uint64(*(*int32)(unsafe.Pointer(k)))) }
+		return func(k unsafe.Pointer) uint64 { return mix64(uint64(*(*int32)(k))) }
 	case s.kind == hashRun && s.size == 4:
-		return func(k *K) uint64 { return mix64(uint64(*(*uint32)(unsafe.Pointer(k)))) }
+		return func(k unsafe.Pointer) uint64 { return mix64(uint64(*(*uint32)(k))) }
 	case s.kind == hashRun && s.size == 16:
-		return func(k *K) uint64 { return hashBytes(unsafe.Pointer(k), 16) }
+		return func(k unsafe.Pointer) uint64 { return hashBytes(k, 16) }
 	default:
-		return func(k *K) uint64 { return s.hash(unsafe.Pointer(k)) }
+		return func(k unsafe.Pointer) uint64 { return s.hash(k) }
 	}
 }
 
@@ -68,7 +82,7 @@ func (s *hashStep) hash(base unsafe.Pointer) uint64 {
 	p := unsafe.Add(base, s.off)
 	switch s.kind {
 	case hashString:
-		return String(*(*string)(p))
+		return HashString(*(*string)(p))
 	case hashSigned:
 		switch s.size {
 		case 1:

@@ -1,4 +1,4 @@
-package codec
+package serde
 
 import (
 	"errors"
@@ -63,44 +63,6 @@ func compatible(was, now *Schema, key bool) Compatibility {
 	}
 	e.walk(&located{s: was}, &located{s: now}, nil, now.String(), key)
 	return e.Compatibility
-}
-
-// Reader reads values of T that were encoded under another schema.
-type Reader[T any] interface {
-	// Decode reads one value as Codec.Decode does.
-	Decode(src []byte, v *T) (n int, err error)
-}
-
-// ReaderFor returns what reads values that were encoded under the schema was, with the error of Compatible if it cannot.
-func ReaderFor[T any](was *Schema) (Reader[T], error) { return readerFor[T](was, false) }
-
-// KeyReaderFor is ReaderFor for the keys of a map.
-func KeyReaderFor[K any](was *Schema) (Reader[K], error) { return readerFor[K](was, true) }
-
-func readerFor[T any](was *Schema, key bool) (Reader[T], error) {
-	now, err := SchemaOf[T]()
-	if err != nil {
-		return nil, err
-	}
-	if SameLayout(was, now) {
-		return For[T]()
-	}
-	conv, err := migrate(was, reflect.TypeFor[T](), key)
-	if err != nil {
-		return nil, err
-	}
-	return migration[T]{conv}, nil
-}
-
-type migration[T any] struct{ conv *conversion }
-
-// Decode implements Reader.
-func (m migration[T]) Decode(src []byte, v *T) (int, error) {
-	n, err := m.conv.read(src, 0, unsafe.Pointer(v), 0)
-	if err != nil {
-		return 0, fmt.Errorf("decode %s as it was before: %w", reflect.TypeFor[T](), err)
-	}
-	return n, nil
 }
 
 // migrate makes what reads values encoded under was into memory of type t.

@@ -1,7 +1,8 @@
-package codec
+package serde
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"unsafe"
 )
@@ -15,6 +16,7 @@ type mapOps struct {
 
 // fastMap is a map type that the package knows by name.
 type fastMap interface {
+	clone(at unsafe.Pointer)
 	encode(o *op, dst []byte, at unsafe.Pointer, depth int) []byte
 	decode(o *op, src []byte, n, count int, at unsafe.Pointer, depth int) (int, error)
 }
@@ -35,6 +37,8 @@ func mapOpsOf(t reflect.Type) *mapOps {
 
 // typedMap is a map[string]V, or a type with the same memory.
 type typedMap[V any] struct{}
+
+func (typedMap[V]) clone(at unsafe.Pointer) { *(*map[string]V)(at) = maps.Clone(*(*map[string]V)(at)) }
 
 func (typedMap[V]) encode(o *op, dst []byte, at unsafe.Pointer, depth int) []byte {
 	var entry struct {

@@ -1,4 +1,4 @@
-package codec
+package serde
 
 import (
 	"encoding/binary"
@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"time"
 	"unsafe"
+
+	"github.com/flink-go/flink-go/internal/rawmem"
 )
 
 // decode reads a value from src[n:] into the memory at base and returns the place behind it. It overwrites all of
@@ -147,10 +149,10 @@ func (o *op) decodeSlice(src []byte, n int, at unsafe.Pointer, depth int) (int, 
 	if err != nil {
 		return 0, err
 	}
-	s := (*sliceHeader)(at)
+	s := (*rawmem.SliceHeader)(at)
 	if isNil {
-		// Not *s = sliceHeader{}: the pointer alone needs the write barrier, and it gets it.
-		s.data, s.len, s.cap = nil, 0, 0
+		// Not *s = rawmem.SliceHeader{}: the pointer alone needs the write barrier, and it gets it.
+		s.Data, s.Len, s.Cap = nil, 0, 0
 		return n, nil
 	}
 	var data unsafe.Pointer
@@ -163,7 +165,7 @@ func (o *op) decodeSlice(src []byte, n int, at unsafe.Pointer, depth int) (int, 
 	default:
 		data = reflect.MakeSlice(o.maps.typ, count, count).UnsafePointer()
 	}
-	s.data, s.len, s.cap = data, count, count
+	s.Data, s.Len, s.Cap = data, count, count
 	if o.elem.plain {
 		size := uintptr(count) * o.size
 		return n + copy(unsafe.Slice((*byte)(data), size), src[n:]), nil

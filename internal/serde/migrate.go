@@ -1,4 +1,4 @@
-package codec
+package serde
 
 import (
 	"encoding/binary"

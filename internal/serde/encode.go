@@ -1,4 +1,4 @@
-package codec
+package serde
 
 import (
 	"encoding/binary"
@@ -6,14 +6,9 @@ import (
 	"math"
 	"time"
 	"unsafe"
-)
 
-// sliceHeader is the memory of any slice.
-type sliceHeader struct {
-	data unsafe.Pointer
-	len  int
-	cap  int
-}
+	"github.com/flink-go/flink-go/internal/rawmem"
+)
 
 // encode appends the value at base.
 func (p *plan) encode(dst []byte, base unsafe.Pointer, depth int) []byte {
@@ -59,12 +54,12 @@ func (o *op) encodeDeep(dst []byte, at unsafe.Pointer, depth int) []byte {
 	}
 	switch o.kind {
 	case opSlice:
-		s := (*sliceHeader)(at)
-		dst = appendCount(dst, s.data == nil, s.len)
+		s := (*rawmem.SliceHeader)(at)
+		dst = appendCount(dst, s.Data == nil, s.Len)
 		if o.elem.plain {
-			return append(dst, unsafe.Slice((*byte)(s.data), uintptr(s.len)*o.size)...)
+			return append(dst, unsafe.Slice((*byte)(s.Data), uintptr(s.Len)*o.size)...)
 		}
-		return o.encodeElems(dst, s.data, s.len, depth)
+		return o.encodeElems(dst, s.Data, s.Len, depth)
 	case opArray:
 		return o.encodeElems(dst, at, o.len, depth)
 	case opPointer:
