@@ -279,7 +279,6 @@ func TestB16_Contradictions(t *testing.T) {
 		"slotmanager.number-of-slots.min=5 slotmanager.number-of-slots.max=4": `at most slotmanager.number-of-slots.max, which is "4" (flag -D)`,
 		"restart-strategy.exponential-delay.initial-backoff=2min":             "at most restart-strategy.exponential-delay.max-backoff",
 		"parallelism.default=8 pipeline.max-parallelism=4":                    "at most pipeline.max-parallelism",
-		"pipeline.object-reuse=false":                                         "always pass records without a copy",
 	} {
 		_, err := Load("", nil, strings.Split(flags, " ")[:])
 		if strings.Contains(flags, "1 min") {

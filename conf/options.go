@@ -57,7 +57,7 @@ var (
 	ParallelismDefault              = Option[int]{Key: "parallelism.default", Type: integer(1, 32768), Default: 1, Doc: "operator parallelism when unset"}
 	PipelineName                    = Option[string]{Key: "pipeline.name", Type: text(), Optional: true, Doc: "job name shown everywhere"}
 	PipelineMaxParallelism          = Option[int]{Key: "pipeline.max-parallelism", Type: integer(-1, 32768), Default: -1, Doc: "number of key groups cap"}
-	PipelineObjectReuse             = Option[bool]{Key: "pipeline.object-reuse", Type: boolean(), Default: true, Doc: "records pass operators without a copy; false is not available"}
+	PipelineObjectReuse             = Option[bool]{Key: "pipeline.object-reuse", Type: boolean(), Doc: "chained operators pass records without a deep copy; functions must not change or keep the slices, maps and pointers of their input"}
 	PipelineOperatorChainingEnabled = Option[bool]{Key: "pipeline.operator-chaining.enabled", Type: boolean(), Default: true, Doc: "fuse neighbors into one task", Older: []string{"pipeline.operator-chaining"}}
 	PipelineAutoWatermarkInterval   = Option[time.Duration]{Key: "pipeline.auto-watermark-interval", Type: duration(0), Optional: true, Doc: "time between two watermarks of a source (Flink: 200 ms); 0: only those that records carry; unset: when there is nothing more to read, and every 5 ms while there is"}
 	PipelineGlobalJobParameters     = Option[map[string]string]{Key: "pipeline.global-job-parameters", Type: dict(), Optional: true, Doc: "user key values for UI"}

@@ -247,10 +247,6 @@ func (c *Config) contradictions() []Fault {
 	if most := PipelineMaxParallelism.Get(c); most > 0 {
 		check(ParallelismDefault.Key, ParallelismDefault.Get(c) <= most, PipelineMaxParallelism.Key, "at most")
 	}
-	if !PipelineObjectReuse.Get(c) {
-		v := c.values[PipelineObjectReuse.Key]
-		faults = append(faults, Fault{v, "true: operators of a chain always pass records without a copy"})
-	}
 	if !ExecutionCheckpointingAfterTasksFinish.Get(c) {
 		v := c.values[ExecutionCheckpointingAfterTasksFinish.Key]
 		faults = append(faults, Fault{v, "true: checkpoints always go on when some tasks have ended"})

@@ -50,7 +50,7 @@ type JobConfig struct {
 	BufferTimeout  time.Duration     `json:"bufferTimeout"`  // longest wait of a record in a part-filled buffer; 0: flush whenever idle
 	Restart        RestartStrategy   `json:"restart"`
 	RuntimeMode    string            `json:"runtimeMode"`      // STREAMING or BATCH
-	ObjectReuse    bool              `json:"objectReuse"`      // always true; REST shows it
+	ObjectReuse    bool              `json:"objectReuse"`      // no deep copies between chained operators
 	Failover       string            `json:"failover"`         // "region" or "full"
 	Params         map[string]string `json:"params,omitempty"` // global job parameters, shown by REST
 	Chaining       bool              `json:"chaining"`

@@ -231,7 +231,7 @@ func (s *Server) jobConfig(ctx context.Context, q *query) (any, error) {
 		return nil, err
 	}
 	c := rest.JobConfiguration{ID: j.ID, Name: j.Name, ExecutionConfig: rest.ExecutionConfig{
-		RestartStrategy: "Cluster level default restart strategy", ObjectReuse: true, UserConfig: map[string]string{}}}
+		RestartStrategy: "Cluster level default restart strategy", UserConfig: map[string]string{}}}
 	if j.Graph == nil {
 		return c, nil
 	}
@@ -239,7 +239,7 @@ func (s *Server) jobConfig(ctx context.Context, q *query) (any, error) {
 	if g.Restart.Type != "" {
 		c.ExecutionConfig.RestartStrategy = g.Restart.Type
 	}
-	c.ExecutionConfig.JobParallelism = g.Parallelism
+	c.ExecutionConfig.JobParallelism, c.ExecutionConfig.ObjectReuse = g.Parallelism, g.ObjectReuse
 	for k, v := range g.Params {
 		if conf.IsSecret(k) {
 			v = conf.Masked

@@ -263,3 +263,7 @@ func BenchmarkProcess(b *testing.B) {
 		})
 	}
 }
+
+func (task) Accumulate(_ string, a operator.Accumulator) (operator.Accumulator, error) { return a, nil }
+
+func (task) Now() time.Time { return time.Time{} }

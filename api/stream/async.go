@@ -2,12 +2,11 @@ package stream
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/flink-go/flink-go/graph"
-	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/operators"
 )
 
 // DefaultAsyncCapacity is how many calls of Async a subtask has under way at most, unless set otherwise.
@@ -115,18 +114,39 @@ func (r *Retry) after(calls int, err error) (d time.Duration, ok bool) {
 //
 //	stream.Async(orders, stream.Call(client.Customer).Capacity(50).Timeout(time.Second))
 func Async[T, U any](s *Stream[T], c AsyncCall[T, U]) *Stream[U] {
-	n := s.env.add(graph.Transform, "Async", "Async")
-	n.Stateful = true // the records under way are state
-	n.Chaining = graph.ChainHead
 	for _, text := range c.faults() {
-		n.fault("Async: %s", text)
+		s.env.fault("Async: %s", text)
 	}
-	link(n, 0, s)
-	n.New = func(ctx *operator.Context, outs []any) (operator.Instance, error) {
-		o := newAsyncOperator(newRuntimeContext(ctx), outs[0].(operator.Node[U]), c)
-		return operator.Instance{Inputs: []any{operator.Node[T](o)}, Lifecycle: o}, nil
+	call := operators.AsyncCall{Ordered: !c.unordered, Capacity: c.capacity, Timeout: c.timeout, Retry: c.retry.after}
+	call.Bind = func(results *operators.AsyncResults) func(context.Context, any) error {
+		emit := func(u U) {
+			*results.Next().(*U) = u
+			results.Keep()
+		}
+		return func(ctx context.Context, v any) error {
+			if c.many != nil {
+				return c.many(ctx, *v.(*T), emit)
+			}
+			u, err := c.one(ctx, *v.(*T))
+			if err == nil {
+				emit(u)
+			}
+			return err
+		}
 	}
-	return newStream[U](n)
+	if c.instead != nil {
+		call.Instead = func(result, v any) (err error) {
+			*result.(*U), err = c.instead(*v.(*T))
+			return err
+		}
+	}
+	out := s.flow().transform(operators.Spec{
+		Verb: "Async", Output: operators.TypeOf[U](), Emits: operators.Owned, New: call.New,
+	})
+	n := out.made()
+	n.Stateful = true // the records under way are state
+	n.Chaining, n.sides = graph.ChainHead, nil
+	return (*Stream[U])(out)
 }
 
 func (c *AsyncCall[T, U]) faults() (texts []string) {
@@ -147,6 +167,3 @@ func (c *AsyncCall[T, U]) faults() (texts []string) {
 	}
 	return texts
 }
-
-// errCallEnded is the error of a call whose function ended its goroutine.
-var errCallEnded = errors.New("the function ended its goroutine")

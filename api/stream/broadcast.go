@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream/state"
+	"github.com/flink-go/flink-go/internal/operators"
 )
 
 // BroadcastProcessor is a Processor beside which every subtask gets all records of a second stream: rules that change
@@ -26,7 +27,7 @@ func BroadcastProcess[K comparable, A, B, U any](in Input[K, A], rules *Stream[B
 		o.rules = BroadcastContext[K, U]{s.RuntimeContext, s.Context, o.object}
 		return o, nil
 	})
-	declare[K, U](out.made(), p, c.first.key != nil)
+	declare[K, U](out.flow().made(), p, c.first.key != nil)
 	return out
 }
 
@@ -62,7 +63,7 @@ type BroadcastContext[K comparable, U any] struct {
 }
 
 // Emit sends v to the main output, with the event time of the record.
-func (c *BroadcastContext[K, U]) Emit(v U) { c.ctx.out.send(v) }
+func (c *BroadcastContext[K, U]) Emit(v U) { c.ctx.Emit(v) }
 
 // Timestamp is as Context.Timestamp.
 func (c *BroadcastContext[K, U]) Timestamp() int64 { return c.ctx.Timestamp() }
@@ -76,11 +77,7 @@ func (c *BroadcastContext[K, U]) Watermark() int64 { return c.ctx.Watermark() }
 // BroadcastSide implements state.BroadcastWriter.
 func (c *BroadcastContext[K, U]) BroadcastSide() {}
 
-func (c *BroadcastContext[K, U]) side(name string) any { return c.ctx.side(name) }
-
-func (c *BroadcastContext[K, U]) now() (int64, user) { return c.ctx.now() }
-
-func (c *BroadcastContext[K, U]) failed(err error) { c.fail(err) }
+func (c *BroadcastContext[K, U]) outputs() *operators.Base { return c.ctx.base }
 
 // ForEachKey calls f for every key of this subtask that has something in s, a state that State lists, with a context
 // in which it is the current key: Flink's applyToKeyedState. f may change all state of the key and set timers. The order
@@ -92,7 +89,7 @@ func (c *BroadcastContext[K, U]) ForEachKey(s state.Descriptor, f func(ctx *Cont
 	}
 	var failed error
 	err := rows.Each(s.Name(), func() bool {
-		c.of.begin(c.ctx.out.ts)
+		c.of.begin(c.ctx.base.Timestamp)
 		c.ctx.key, c.of.inKey = *rows.Key(), true
 		if err := f(c.ctx); err != nil {
 			failed = c.ctx.op.AtKey(err)

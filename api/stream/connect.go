@@ -74,7 +74,7 @@ func connect[K comparable, A, B, U any](c *Connected[K, A, B], verb string, p Co
 		o.object = newObject(s, o.p)
 		return o, nil
 	})
-	declare[K, U](out.made(), p, c.first.key != nil)
+	declare[K, U](out.flow().made(), p, c.first.key != nil)
 	return out
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream/state"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/operators"
 )
 
 // RuntimeContext is what a function, reader or writer knows at run time about its subtask and the job. Unless said
@@ -143,11 +144,9 @@ func (c *RuntimeContext) Fail(err error) { c.fail(err) }
 func (c *RuntimeContext) Enter() { *c.op.Active = c.op.Index }
 
 // fail ends the attempt with an error of the operator's user code and does not return.
-func (c *RuntimeContext) fail(err error) {
-	c.op.Task.Fail(core.E("", core.UserCode, "", &operator.Failure{Operator: c.op.Name, UID: c.op.UID, Err: err}))
-}
+func (c *RuntimeContext) fail(err error) { c.op.Task.Fail(operators.UserError(c.op, err)) }
 
 // failed wraps an error of the operator's user code where it can be returned.
 func (c *RuntimeContext) failed(doing string, err error) error {
-	return core.E("", core.UserCode, "", &operator.Failure{Operator: c.op.Name, UID: c.op.UID, Err: fmt.Errorf("%s: %w", doing, err)})
+	return operators.UserError(c.op, fmt.Errorf("%s: %w", doing, err))
 }

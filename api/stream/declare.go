@@ -58,20 +58,8 @@ func (n *sourceOperator[T]) Declare(w snapshot.Writer) error {
 	return nil
 }
 
-// Declare implements operator.Declarer. What the function that opens the sink uses besides is not known.
-func (n *sinkOperator[T]) Declare(w snapshot.Writer) error {
-	w.Section(snapshot.Section{Kind: snapshot.Split, Name: transactionsSection})
-	return nil
-}
-
 // Declare implements operator.Declarer.
 func (n *eventTimeOperator[T]) Declare(w snapshot.Writer) error {
 	w.Section(snapshot.Section{Kind: snapshot.Raw, Name: eventTimeSection})
 	return nil
-}
-
-// Declare implements operator.Declarer.
-func (n *asyncOperator[T, U]) Declare(w snapshot.Writer) error {
-	_, _, err := n.sections(w)
-	return err
 }

@@ -31,7 +31,6 @@ func NewEnv(name string, settings map[string]string) *Env {
 		Parallelism:   1,
 		BufferTimeout: DefaultBufferTimeout,
 		RuntimeMode:   string(Streaming),
-		ObjectReuse:   true,
 		Failover:      "region",
 		Chaining:      true,
 	}, watermarkInterval: -1}
@@ -147,6 +146,14 @@ func (e *Env) DisableChaining() *Env {
 	return e
 }
 
+// ObjectReuse turns off the deep copies between chained operators, like Flink's enableObjectReuse. A function must
+// then neither change the slices, maps and pointers in its input nor keep them after it returns. Exchanges, streams
+// with several consumers and state still copy. The configuration key is pipeline.object-reuse.
+func (e *Env) ObjectReuse(on bool) *Env {
+	e.config.ObjectReuse = on
+	return e
+}
+
 // Params adds global job parameters: functions read them by RuntimeContext.Param, and the dashboard shows them.
 func (e *Env) Params(params map[string]string) *Env {
 	if e.config.Params == nil {
@@ -188,7 +195,7 @@ func (e *Env) StreamGraph() (*graph.StreamGraph, error) {
 	sg := &graph.StreamGraph{Name: e.name, Config: e.config}
 	faults := e.faults
 	for _, n := range e.nodes {
-		n.New = n.guarded()
+		n.complete()
 		sg.Nodes = append(sg.Nodes, &n.StreamNode)
 		if n.only > 0 && n.Parallelism != n.only {
 			faults = append(faults, graph.Fault{Position: n.Position,

@@ -935,3 +935,7 @@ func TestEventTimeReachesTheEndOfAProgram(t *testing.T) {
 	})
 	wantSame(t, got, "5", "9")
 }
+
+func (*clockTask) Accumulate(_ string, a operator.Accumulator) (operator.Accumulator, error) {
+	return a, nil
+}

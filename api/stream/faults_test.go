@@ -105,6 +105,7 @@ func TestSettingsStandBelowTheProgram(t *testing.T) {
 		"execution.buffer-timeout.interval":                                "5 ms",
 		"pipeline.operator-chaining.enabled":                               "FALSE",
 		"execution.runtime-mode":                                           "batch",
+		"pipeline.object-reuse":                                            "true",
 		"jobmanager.execution.failover-strategy":                           "full",
 		"pipeline.global-job-parameters":                                   "a:1, b:2",
 		"restart-strategy.type":                                            "exponentialdelay",

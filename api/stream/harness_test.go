@@ -48,6 +48,10 @@ func (f *fakeTask) At(t time.Time, fn func()) func() {
 
 func (f *fakeTask) Fail(err error) { panic(unwound{err}) }
 
+func (f *fakeTask) Accumulate(_ string, a operator.Accumulator) (operator.Accumulator, error) {
+	return a, nil
+}
+
 func (f *fakeTask) OnIdle(func()) {}
 
 func (f *fakeTask) Throttle(full func() bool) { f.full = append(f.full, full) }

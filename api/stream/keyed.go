@@ -2,58 +2,42 @@ package stream
 
 import (
 	"fmt"
-	"math/bits"
+	"reflect"
 
-	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/graph/keyed"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/operators"
+	"github.com/flink-go/flink-go/internal/serde"
 )
 
 // Keyed is a stream in which all records of one key go to the same subtask.
 type Keyed[K comparable, T any] struct {
-	stream *Stream[T]
-	key    func(*T) K // nil if K is NoKey: no exchange
+	stream   *Stream[T]
+	key      func(*T) K     // nil if K is NoKey: no exchange
+	selector *operators.Key // key without type parameters
 }
 
 // KeyBy gives each record a key. K must mean the same in every process: no pointers, interfaces or channels.
 func KeyBy[T any, K comparable](s *Stream[T], key func(T) K) *Keyed[K, T] {
-	if key == nil {
-		s.env.fault("KeyBy: the function is nil")
-	}
-	return newKeyed(s, func(v *T) K { return key(*v) })
+	s.flow().requireFunction("KeyBy", key)
+	k := keyedBy(key)
+	k.stream = (*Stream[T])(s.flow().shipByKey(k.selector))
+	return k
 }
 
 // KeyByRef is KeyBy without a copy of the record: for large records.
 func KeyByRef[T any, K comparable](s *Stream[T], key func(*T) K) *Keyed[K, T] {
-	if key == nil {
-		s.env.fault("KeyBy: the function is nil")
-	}
-	return newKeyed(s, key)
+	s.flow().requireFunction("KeyBy", key)
+	selector := &operators.Key{Type: reflect.TypeFor[K](), Select: func(k, v any) { *k.(*K) = key(v.(*T)) }}
+	return &Keyed[K, T]{(*Stream[T])(s.flow().shipByKey(selector)), key, selector}
 }
 
-func newKeyed[T any, K comparable](s *Stream[T], key func(*T) K) *Keyed[K, T] {
-	hash, err := codec.HashFor[K]()
-	if err != nil {
-		s.env.fault("KeyBy: %v", err)
-	}
-	partition := operator.Partition[T](func(parallelism, maxParallelism int) func(*T) int {
-		var k K // one per producer: a local one of the selector would be an allocation per record
-		if maxParallelism&(maxParallelism-1) == 0 {
-			// A division would be half of the selector's time; the number of key groups is nearly always a power of 2.
-			shift := bits.TrailingZeros(uint(maxParallelism))
-			return func(v *T) int {
-				k = key(v)
-				return core.KeyGroup(hash(&k), maxParallelism) * parallelism >> shift
-			}
-		}
-		return func(v *T) int {
-			k = key(v)
-			return core.SubtaskOfKeyGroup(core.KeyGroup(hash(&k), maxParallelism), maxParallelism, parallelism)
-		}
-	})
-	return &Keyed[K, T]{stream: s.ship(graph.Hash, partition), key: key}
+// keyedBy returns a Keyed that still lacks its stream.
+func keyedBy[T any, K comparable](key func(T) K) *Keyed[K, T] {
+	selector := &operators.Key{Type: reflect.TypeFor[K](), Select: func(k, v any) { *k.(*K) = key(*v.(*T)) }}
+	return &Keyed[K, T]{key: func(v *T) K { return key(*v) }, selector: selector}
 }
 
 // ReinterpretAsKeyed is KeyBy for a stream whose records are in the subtask of their key already, as Flink's reinterpretAsKeyedStream: they stay where
@@ -61,55 +45,29 @@ func newKeyed[T any, K comparable](s *Stream[T], key func(*T) K) *Keyed[K, T] {
 // number of key groups (MaxParallelism) must be those by which the stream was divided, and the source, this and what reads the result one chain.
 // A record that belongs to another subtask fails the job.
 func ReinterpretAsKeyed[T any, K comparable](s *Stream[T], key func(T) K) *Keyed[K, T] {
-	hash, err := codec.HashFor[K]()
+	k := keyedBy(key)
+	k.stream = (*Stream[T])(s.flow().checkKeyGroups(key, k.selector))
+	return k
+}
+
+func (f *flow) checkKeyGroups(function any, key *operators.Key) *flow {
+	const verb = "ReinterpretAsKeyed"
+	hasher, err := serde.HasherOf(key.Type)
 	if err != nil {
-		s.env.fault("ReinterpretAsKeyed: %v", err)
+		f.env.fault("%s: %v", verb, err)
 	}
-	checked := transform(Forward(s), "ReinterpretAsKeyed", key == nil, operator.EmissionOne, func(ctx *RuntimeContext, out operator.Node[T]) operator.Node[T] {
-		return &ownedOperator[T, K]{
-			pass: pass[T]{out}, user: ctx.user(), ctx: ctx, key: key, hash: hash, groups: ctx.MaxParallelism(),
-			owned: core.KeyGroupsOf(ctx.SubtaskIndex(), ctx.MaxParallelism(), ctx.Parallelism()),
-		}
-	})
-	return &Keyed[K, T]{stream: Forward(checked), key: func(v *T) K { return key(*v) }}
+	create := func(b *operators.Base) any { return f.typ.Node(operators.CheckKeyGroups(b, key, hasher)) }
+	checked := f.ship(graph.Forward, nil).stateless(verb, function, f.typ, operator.EmissionOne, create)
+	checked.made().emits = operators.Owned
+	return checked.ship(graph.Forward, nil)
 }
 
-// ownedOperator lets records pass whose key group the subtask owns.
-type ownedOperator[T any, K comparable] struct {
-	pass[T]
-	user
-	ctx    *RuntimeContext
-	key    func(T) K
-	hash   func(*K) uint64
-	groups int
-	owned  core.KeyGroupRange
-	k      K
-}
-
-func (n *ownedOperator[T, K]) Record(v *T, ts int64) {
-	n.enter()
-	n.k = n.key(*v)
-	if g := core.KeyGroup(n.hash(&n.k), n.groups); g < n.owned.From || g >= n.owned.To {
-		n.ctx.fail(n.misplaced(g))
-	}
-	n.out.Record(v, ts)
-}
-
-func (n *ownedOperator[T, K]) misplaced(group int) error {
-	return fmt.Errorf("a record with key %v is of key group %d, and subtask %d of %d has the groups %d to %d of %d: "+
-		"the stream is not divided by this key, or into another number of key groups (max parallelism); use KeyBy",
-		n.k, group, n.ctx.SubtaskIndex(), n.ctx.Parallelism(), n.owned.From, n.owned.To-1, n.groups)
-}
-
-func (n *ownedOperator[T, K]) ReadsOnly() bool { return operator.ReadsOnly(n.out) }
+func (k *Keyed[K, T]) flow() *flow { return k.stream.flow().withKey(k.selector) }
 
 func (k *Keyed[K, T]) keyed() *Keyed[K, T] { return k }
 
 // Stream returns the records partitioned by key, for verbs that do not ask for the key.
 func (k *Keyed[K, T]) Stream() *Stream[T] { return k.stream }
-
-// linkKeyed makes k an input of n.
-func linkKeyed[K comparable, T any](n *node, input int, k *Keyed[K, T]) { link(n, input, k.stream) }
 
 // Pair is a key with a value: what aggregates emit.
 type Pair[K, V any] struct {
@@ -213,7 +171,7 @@ func pairOf[K comparable, V any](out *Pair[K, V], k *K, v *V) { out.Key, out.Val
 func aggregate[K comparable, T, A, U any](k *Keyed[K, T], verb string, when []When, add func(*A, *T, bool), result func(*U, *K, *A)) *Stream[U] {
 	n := k.stream.env.add(graph.Transform, verb, verb)
 	n.Stateful, n.Emission = true, operator.EmissionCounted
-	linkKeyed(n, 0, k)
+	n.link(k.flow())
 	env := k.stream.env
 	n.New = func(ctx *operator.Context, outs []any) (operator.Instance, error) {
 		c := newRuntimeContext(ctx)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/internal/operators"
 )
 
 // node is a StreamNode while the program is built.
@@ -23,8 +25,12 @@ type node struct {
 	eventTime any
 	sides     *[]sideTag // side outputs that the program reads; nil if the operator has none
 
+	inputs    []operators.Input
+	outputs   []*operators.Type
+	emits     operators.Ownership // of the main output
+	unbounded bool                // a source that does not end by itself
+
 	onError *ErrorPolicy // nil: that of the Env
-	guards  []inputGuard // of each input
 	inFront *node        // an operator of the same verb that shares the policy; nil: none
 }
 
@@ -47,20 +53,25 @@ func (n *node) fault(format string, args ...any) {
 
 func faultText(format string, args ...any) string { return fmt.Sprintf(format, args...) }
 
-// output adds an output of record type T.
-func output[T any](n *node) {
-	t, err := operator.TypeOf[T]()
-	if err != nil {
+// addOutput adds an output of record type t.
+func (n *node) addOutput(t *operators.Type) *flow {
+	n.outputs = append(n.outputs, t)
+	if exchange, err := t.Exchange(); err != nil {
 		n.fault("%s: %v", n.Verb, err)
-		return
+	} else {
+		n.Outputs = append(n.Outputs, exchange)
 	}
-	n.Outputs = append(n.Outputs, t)
+	return &flow{env: n.env, typ: t, parts: []part{{node: n, output: len(n.outputs) - 1}}}
 }
 
-// link makes s an input of n.
-func link[T any](n *node, input int, s *Stream[T]) {
-	guardInput[T](n, input)
-	for _, p := range s.parts {
+// link makes s the only input of n.
+func link[T any](n *node, _ int, s *Stream[T]) { n.link(s.flow()) }
+
+// link makes f the next input of n.
+func (n *node) link(f *flow) {
+	input := len(n.inputs)
+	n.inputs = append(n.inputs, operators.Input{Type: f.typ, Key: f.key})
+	for _, p := range f.parts {
 		if p.node.env != n.env {
 			n.fault("%s: the input belongs to another Env", n.Verb)
 			continue
@@ -70,20 +81,40 @@ func link[T any](n *node, input int, s *Stream[T]) {
 	}
 }
 
-// Functions of these packages are not where a program calls a verb.
-const (
-	self    = "github.com/flink-go/flink-go/api/stream."
-	windows = "github.com/flink-go/flink-go/api/stream/window."
-)
+// newBase connects the operator of one subtask to its outputs and to the contexts that functions see.
+func (n *node) newBase(op *operator.Context, outs []any) (*operators.Base, error) {
+	b, err := operators.NewBase(op, n.inputs)
+	if err != nil {
+		return nil, err
+	}
+	ctx := newRuntimeContext(op)
+	b.Runtime, b.Hooks, b.SideOutputs = ctx, hooks{ctx}, sideOutputs{b}
+	if len(n.outputs) > 0 {
+		b.SetOutput(n.outputs[0], outs[0])
+	}
+	if n.sides != nil {
+		for _, s := range *n.sides {
+			t := n.outputs[s.output]
+			b.AddSide(s.name, t.New(), t.Receiver(outs[s.output]))
+		}
+	}
+	return b, nil
+}
+
+// complete wraps the factory of n in what depends on the whole program.
+func (n *node) complete() {
+	n.applyErrorPolicy()
+	n.New = operators.Isolated(n.New, n.outputs, n.emits, n.env.config.ObjectReuse)
+}
 
 // position is file:line of the call into this package or its libraries: the file with its folder, which is the same on
 // every machine.
 func position() string {
-	var pcs [16]uintptr
+	var pcs [32]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
 	for {
 		f, more := frames.Next()
-		if !strings.HasPrefix(f.Function, self) && !strings.HasPrefix(f.Function, windows) {
+		if !operators.InEngine(f.Function) {
 			dir, file := path.Split(f.File)
 			return path.Join(path.Base(dir), file) + ":" + strconv.Itoa(f.Line)
 		}
@@ -102,15 +133,15 @@ func cleanName(name, otherwise string) string {
 		return r
 	}, strings.ToValidUTF8(name, "?"))
 	if len(name) > graph.MaxNameLength {
-		name = strings.ToValidUTF8(name[:graph.MaxNameLength-3], "") + "..."
+		name = clip.Text(name, graph.MaxNameLength-len("..."))
 	}
 	return cmp.Or(name, otherwise)
 }
 
 // sinkName derives a name from the function that opens a sink: "Print" of stdio.Print, "Lines" of what
 // file.Lines(dir) returned. The name is for people: no id depends on it.
-func sinkName[T any](sink Sink[T]) string {
-	if sink == nil {
+func sinkName(sink any) string {
+	if isNil(sink) {
 		return "Sink"
 	}
 	name := runtime.FuncForPC(reflect.ValueOf(sink).Pointer()).Name()

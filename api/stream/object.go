@@ -216,8 +216,7 @@ func (n *object[K, U]) Close() error {
 
 // begin prepares the context for a record.
 func (n *object[K, U]) begin(ts int64) {
-	n.ctx.out.enter()
-	n.ctx.out.ts = ts
+	n.ctx.base.Begin(ts)
 	n.inKey = false // until it is known: the key selector may fail
 }
 
@@ -270,7 +269,7 @@ func (n *object[K, U]) onTimer(at, ts int64, f func(ctx *Context[K, U], at time.
 // Watermark fires the timers that are due before it passes the watermark on. At the end of event time, of which also a job that
 // is drained hears, it calls the optional Finish.
 func (n *object[K, U]) Watermark(ts int64) {
-	n.ctx.watermark = ts
+	n.ctx.base.CurrentWatermark = ts
 	if t := &n.ctx.timers; t.event != nil {
 		t.event.Fire(ts, t.fireEvent)
 	}
@@ -283,23 +282,22 @@ func (n *object[K, U]) Watermark(ts int64) {
 			n.ctx.fail(err)
 		}
 	}
-	n.ctx.sendWatermark(ts)
+	n.ctx.base.Pass(ts)
 }
 
 // Idle passes idleness on.
-func (n *object[K, U]) Idle() { n.ctx.sendIdle() }
+func (n *object[K, U]) Idle() { n.ctx.base.PassIdle() }
 
 // End passes the end of input on.
 func (n *object[K, U]) End() {
 	n.ctx.timers.stop()
-	n.ctx.sendEnd()
+	n.ctx.base.PassEnd()
 }
 
 // open and close serve the optional methods of an object.
 func open(ctx *RuntimeContext, object any) error {
 	if o, ok := object.(Opener); ok && !operator.Declaring(ctx.op) {
-		u := ctx.user()
-		u.enter()
+		ctx.Enter()
 		if err := o.Open(ctx); err != nil {
 			return ctx.failed("open", err)
 		}
@@ -309,8 +307,7 @@ func open(ctx *RuntimeContext, object any) error {
 
 func shut(ctx *RuntimeContext, object any) error {
 	if o, ok := object.(io.Closer); ok {
-		u := ctx.user()
-		u.enter()
+		ctx.Enter()
 		if err := o.Close(); err != nil {
 			return ctx.failed("close", err)
 		}

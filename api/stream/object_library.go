@@ -3,6 +3,7 @@ package stream
 import (
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/operators"
 )
 
 // What libraries of operators need to run function objects of the program as the verbs of this package do.
@@ -40,7 +41,21 @@ func CloseObject(ctx *RuntimeContext, object any) error { return shut(ctx, objec
 // state and side outputs, is that of s. out gets the control elements that Pass, PassIdle and PassEnd hand on; the side
 // outputs have got them already.
 func Inner[K comparable, U, V any](s *Setup[K, U], out operator.Node[V]) *Setup[K, V] {
-	c := &Context[K, V]{RuntimeContext: s.RuntimeContext, watermark: NoTimestamp, sides: s.sides,
-		out: emitter[V]{pass: pass[V]{out}, user: s.out.user, ts: NoTimestamp}}
-	return &Setup[K, V]{Context: c, Out: out, Hash: s.Hash, State: s.State, about: s.about}
+	c := newContext[K, V](s.base.WithOutput(operators.TypeOf[V](), out))
+	return &Setup[K, V]{Context: c, Out: out, Hash: s.Hash, State: s.State, outer: s.outer}
 }
+
+// hooks implements operators.Hooks.
+type hooks struct{ ctx *RuntimeContext }
+
+func (h hooks) Open(object any) error { return OpenObject(h.ctx, object) }
+
+func (h hooks) Snapshot(w snapshot.Writer, b *operator.Barrier, object any) error {
+	return SnapshotObject(h.ctx, w, b, object)
+}
+
+func (h hooks) Completed(checkpoint int64, object any) error {
+	return CheckpointCompleted(h.ctx, checkpoint, object)
+}
+
+func (h hooks) Close(object any) error { return CloseObject(h.ctx, object) }

@@ -31,6 +31,7 @@ func (e *Env) apply(settings map[string]string) {
 	s.durationOrNone("metrics.latency.interval", &c.LatencyInterval)
 	s.bool("pipeline.operator-chaining", &c.Chaining)
 	s.bool("pipeline.operator-chaining.enabled", &c.Chaining)
+	s.bool("pipeline.object-reuse", &c.ObjectReuse)
 	s.enum("execution.runtime-mode", &c.RuntimeMode, string(Streaming), string(Batch))
 	s.stateBackend("state.backend", &c.StateBackend)
 	s.stateBackend("state.backend.type", &c.StateBackend)

@@ -3,6 +3,7 @@ package stream
 import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/operators"
 )
 
 // Sink opens one subtask's end of where records go. Connectors are such functions or return one; a generic function
@@ -13,7 +14,7 @@ type Sink[T any] func(ctx *RuntimeContext) (Writer[T], error)
 // that is nothing else writes at least once: what came after the last checkpoint before a failure comes again. See
 // Transactional for exactly once, and CheckpointedFunction for one that keeps state.
 type Writer[T any] interface {
-	// Write takes one record. v is valid during the call only.
+	// Write takes one record. The pointer is valid during the call only; a copy of *v may be kept.
 	Write(v *T) error
 	// Flush makes what was written visible as far as the sink ever does that before Finish. It is called when the
 	// task has nothing else to do, before each checkpoint unless the Writer is Transactional, and after the last record.
@@ -27,6 +28,12 @@ type Writer[T any] interface {
 // a file to its final name. Finish follows the last Flush; it is not called after a failure or a cancellation.
 type Finisher interface {
 	Finish() error
+}
+
+// BorrowingWriter is for a Writer, or the object of RichSink, that neither changes a record nor keeps its slices, maps
+// and pointers after Write, such as one that encodes it at once. Returning true saves a deep copy of each record.
+type BorrowingWriter interface {
+	BorrowsRecords() bool
 }
 
 // TimedWriter is for a Writer, or the object of RichSink, that passes event time on, such as to another job.
@@ -53,12 +60,22 @@ type PatientWriter interface {
 
 // To writes a stream to a sink: an end of the program.
 func To[T any](s *Stream[T], sink Sink[T]) *StreamSink {
-	n := s.env.add(graph.Sink, "To", sinkName(sink))
-	n.Emission = operator.EmissionOne
-	link(n, 0, s)
-	n.New = func(ctx *operator.Context, _ []any) (operator.Instance, error) {
-		w := &sinkOperator[T]{ctx: newRuntimeContext(ctx), open: sink}
-		return operator.Instance{Inputs: []any{operator.Node[T](w)}, Lifecycle: w}, nil
-	}
+	n := s.flow().consume(graph.Sink, "To", nil, func(b *operators.Base) (operator.Instance, error) {
+		return operators.Sink[T](b, func() (operators.Writer, error) {
+			w, err := sink(b.Runtime.(*RuntimeContext))
+			return withOptionalMethods(operators.Writer{Output: w, Object: w}), err
+		}), nil
+	})
+	n.Name, n.Emission = sinkName(sink), operator.EmissionOne
 	return &StreamSink{n}
+}
+
+func withOptionalMethods(w operators.Writer) operators.Writer {
+	if wrapper, ok := w.Output.(interface{ object() any }); ok {
+		w.Object = wrapper.object()
+	}
+	if t, ok := w.Object.(Transactional); ok {
+		w.Transactional = twoPhaseCommit{t}
+	}
+	return w
 }

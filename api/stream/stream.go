@@ -5,6 +5,7 @@ import (
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/operators"
 )
 
 // Stream is a stream of records of type T while a program is built: the output of an operator, or several of them
@@ -12,73 +13,69 @@ import (
 // value; see the package documentation for who owns a record.
 //
 // Settings change the operator that made the stream and return the stream.
-type Stream[T any] struct {
-	env   *Env
-	parts []part
-}
+type Stream[T any] flow
 
-// part is one output of an operator and how its records travel on.
-type part struct {
-	node      *node
-	output    int
-	strategy  graph.ShipStrategy
-	partition any // operator.Partition[T] or nil
-}
+func (s *Stream[T]) flow() *flow { return (*flow)(s) }
 
 // newStream adds the main output of type T to n.
-func newStream[T any](n *node) *Stream[T] {
-	output[T](n)
-	return &Stream[T]{env: n.env, parts: []part{{node: n}}}
-}
-
-// made is the operator of a stream that a verb has just returned.
-func (s *Stream[T]) made() *node { return s.parts[0].node }
-
-// set applies a setting to the operator of the stream.
-func (s *Stream[T]) set(setting string, apply func(n *node)) *Stream[T] {
-	if len(s.parts) != 1 || s.parts[0].strategy != "" || s.parts[0].output != 0 {
-		s.env.fault("%s: set it on what the operator's verb returned, before Union, an exchange or SideOutput", setting)
-		return s
-	}
-	apply(s.parts[0].node)
-	return s
-}
+func newStream[T any](n *node) *Stream[T] { return (*Stream[T])(n.addOutput(operators.TypeOf[T]())) }
 
 // UID gives the operator an id of its own that stays when the program changes: state is found by it. It must be
 // unique in the job.
 func (s *Stream[T]) UID(uid string) *Stream[T] {
-	return s.set("UID", func(n *node) { n.setUID(uid) })
+	if n := s.flow().configurable("UID"); n != nil {
+		n.setUID(uid)
+	}
+	return s
 }
 
 // Name names the operator in plans, logs and metrics.
 func (s *Stream[T]) Name(name string) *Stream[T] {
-	return s.set("Name", func(n *node) { n.setName(name) })
+	if n := s.flow().configurable("Name"); n != nil {
+		n.setName(name)
+	}
+	return s
 }
 
 // Parallelism sets the number of subtasks of the operator.
 func (s *Stream[T]) Parallelism(p int) *Stream[T] {
-	return s.set("Parallelism", func(n *node) { n.setParallelism(p) })
+	if n := s.flow().configurable("Parallelism"); n != nil {
+		n.setParallelism(p)
+	}
+	return s
 }
 
 // MaxParallelism sets the number of key groups of the operator.
 func (s *Stream[T]) MaxParallelism(p int) *Stream[T] {
-	return s.set("MaxParallelism", func(n *node) { n.setMaxParallelism(p) })
+	if n := s.flow().configurable("MaxParallelism"); n != nil {
+		n.setMaxParallelism(p)
+	}
+	return s
 }
 
 // SlotSharingGroup puts the operator, and those after it that say nothing else, into another group: subtasks of
 // different groups never share a slot.
 func (s *Stream[T]) SlotSharingGroup(group string) *Stream[T] {
-	return s.set("SlotSharingGroup", func(n *node) { n.setGroup(group) })
+	if n := s.flow().configurable("SlotSharingGroup"); n != nil {
+		n.setGroup(group)
+	}
+	return s
 }
 
 // StartNewChain keeps the operator out of the chain of its input; what follows may be chained to it.
 func (s *Stream[T]) StartNewChain() *Stream[T] {
-	return s.set("StartNewChain", func(n *node) { n.Chaining = graph.ChainHead })
+	if n := s.flow().configurable("StartNewChain"); n != nil {
+		n.Chaining = graph.ChainHead
+	}
+	return s
 }
 
 // DisableChaining gives the operator a task of its own.
 func (s *Stream[T]) DisableChaining() *Stream[T] {
-	return s.set("DisableChaining", func(n *node) { n.Chaining = graph.ChainNever })
+	if n := s.flow().configurable("DisableChaining"); n != nil {
+		n.Chaining = graph.ChainNever
+	}
+	return s
 }
 
 // StreamSink is an end of the program, for its settings.
@@ -150,39 +147,34 @@ func (n *node) setMaxParallelism(p int) {
 }
 
 // ship returns the stream with another way to the next operator.
-func (s *Stream[T]) ship(strategy graph.ShipStrategy, partition any) *Stream[T] {
-	t := &Stream[T]{env: s.env, parts: make([]part, len(s.parts))}
-	for i, p := range s.parts {
-		p.strategy, p.partition = strategy, partition
-		t.parts[i] = p
-	}
-	return t
+func ship[T any](s *Stream[T], strategy graph.ShipStrategy, partition any) *Stream[T] {
+	return (*Stream[T])(s.flow().ship(strategy, partition))
 }
 
 // Rebalance sends the records round robin to all subtasks of the next operator.
-func Rebalance[T any](s *Stream[T]) *Stream[T] { return s.ship(graph.Rebalance, nil) }
+func Rebalance[T any](s *Stream[T]) *Stream[T] { return ship(s, graph.Rebalance, nil) }
 
 // Rescale sends the records round robin to a local part of the next operator's subtasks.
-func Rescale[T any](s *Stream[T]) *Stream[T] { return s.ship(graph.Rescale, nil) }
+func Rescale[T any](s *Stream[T]) *Stream[T] { return ship(s, graph.Rescale, nil) }
 
 // Shuffle sends each record to a random subtask of the next operator.
-func Shuffle[T any](s *Stream[T]) *Stream[T] { return s.ship(graph.Shuffle, nil) }
+func Shuffle[T any](s *Stream[T]) *Stream[T] { return ship(s, graph.Shuffle, nil) }
 
 // Broadcast sends each record to every subtask of the next operator.
-func Broadcast[T any](s *Stream[T]) *Stream[T] { return s.ship(graph.Broadcast, nil) }
+func Broadcast[T any](s *Stream[T]) *Stream[T] { return ship(s, graph.Broadcast, nil) }
 
 // Global sends all records to the first subtask of the next operator.
-func Global[T any](s *Stream[T]) *Stream[T] { return s.ship(graph.Global, nil) }
+func Global[T any](s *Stream[T]) *Stream[T] { return ship(s, graph.Global, nil) }
 
 // Forward sends the records of subtask i to subtask i of the next operator, which must have the same parallelism.
-func Forward[T any](s *Stream[T]) *Stream[T] { return s.ship(graph.Forward, nil) }
+func Forward[T any](s *Stream[T]) *Stream[T] { return ship(s, graph.Forward, nil) }
 
 // PartitionCustom sends each record to the subtask that to returns, in [0, subtasks).
 func PartitionCustom[T any](s *Stream[T], to func(v T, subtasks int) int) *Stream[T] {
 	if to == nil {
 		s.env.fault("PartitionCustom: the partitioner is nil")
 	}
-	return s.ship(graph.Custom, operator.Partition[T](func(parallelism, _ int) func(*T) int {
+	return ship(s, graph.Custom, operator.Partition[T](func(parallelism, _ int) func(*T) int {
 		return func(v *T) int {
 			i := to(*v, parallelism)
 			if uint(i) >= uint(parallelism) {
@@ -195,7 +187,7 @@ func PartitionCustom[T any](s *Stream[T], to func(v T, subtasks int) int) *Strea
 
 // Union joins streams of one type into one. Records of one subtask keep their order, streams mix in any order.
 func Union[T any](first *Stream[T], more ...*Stream[T]) *Stream[T] {
-	u := &Stream[T]{env: first.env, parts: append([]part(nil), first.parts...)}
+	u := &Stream[T]{env: first.env, typ: first.typ, parts: append([]part(nil), first.parts...)}
 	for _, s := range more {
 		u.parts = append(u.parts, s.parts...)
 	}

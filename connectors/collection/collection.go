@@ -5,19 +5,19 @@ package collection
 
 import (
 	"fmt"
-	"slices"
+	"reflect"
 	"strconv"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/serde"
 )
 
 // Of is a bounded source of items, in their order, by one subtask.
 func Of[T any](items ...T) stream.Source[T] { return From(items) }
 
-// From is a bounded source of the elements of items, in their order, by one subtask (S-134). It takes a copy of the
-// slice; what its elements point to is shared, and must not be changed by the program.
+// From is a bounded source of the elements of items, in their order, by one subtask. It takes a deep copy of items.
 func From[T any](items []T) stream.Source[T] {
-	items = slices.Clone(items)
+	serde.CopierOf(reflect.TypeFor[[]T]()).Unshare(&items)
 	return stream.Source[T]{
 		Name:        "Collection",
 		Bounded:     true,

@@ -62,6 +62,9 @@ func (p *printer[T]) Write(v *T) error {
 	return nil
 }
 
+// BorrowsRecords implements stream.BorrowingWriter.
+func (*printer[T]) BorrowsRecords() bool { return true }
+
 // Flush writes what was gathered.
 func (p *printer[T]) Flush() error {
 	if len(p.buf) == 0 {

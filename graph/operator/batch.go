@@ -3,6 +3,8 @@ package operator
 import (
 	"math"
 	"sync"
+
+	"github.com/flink-go/flink-go/internal/records"
 )
 
 // Batch is what travels between two subtasks of one process: records in order, their event times, and the marks
@@ -12,7 +14,7 @@ type Batch[T any] struct {
 	Records []T
 	Times   []int64 // as Records, or empty if none of them has an event time
 	Marks   []Mark
-	home    *home[T]
+	home    *home
 }
 
 // Mark is a watermark between the records of a batch.
@@ -27,28 +29,69 @@ const idleMark int64 = math.MinInt64
 // maxMarks bounds the marks of one batch, for a stream that has more watermarks than records.
 const maxMarks = 256
 
-// stamp adds the event time of the record that was appended last.
-func (b *Batch[T]) stamp(ts int64) {
-	for len(b.Times) < len(b.Records)-1 {
-		b.Times = append(b.Times, NoTimestamp)
+// batch is a *Batch[T].
+type batch interface {
+	view() batchView
+	record(i int) any
+	// mark adds a watermark after the last record and returns the number of marks.
+	mark(time int64) int
+	// deliver sends the records [from, to) until an interrupt, and returns where it stopped.
+	deliver(node records.Receiver, from, to int, interrupt *Interrupt) int
+	// release returns the emptied batch to its channel.
+	release()
+}
+
+// batchView is the part of a Batch that does not depend on the record type.
+type batchView struct {
+	records int
+	times   []int64
+	marks   []Mark
+}
+
+func (b *Batch[T]) view() batchView { return batchView{len(b.Records), b.Times, b.Marks} }
+
+func (b *Batch[T]) record(i int) any { return &b.Records[i] }
+
+func (b *Batch[T]) mark(time int64) int {
+	b.Marks = append(b.Marks, Mark{len(b.Records), time})
+	return len(b.Marks)
+}
+
+func (b *Batch[T]) deliver(node records.Receiver, from, to int, interrupt *Interrupt) int {
+	for i := from; i < to; i++ {
+		ts := NoTimestamp
+		if i < len(b.Times) {
+			ts = b.Times[i]
+		}
+		node.Record(&b.Records[i], ts)
+		if interrupt.IsSet() {
+			return i + 1
+		}
 	}
-	b.Times = append(b.Times, ts)
+	return to
+}
+
+func (b *Batch[T]) release() {
+	b.Records, b.Times, b.Marks = b.Records[:0], b.Times[:0], b.Marks[:0]
+	b.home.put(b)
 }
 
 // home holds the empty batches of a channel. It makes them one by one as they are needed, up to its limit and the
 // overdraft.
-type home[T any] struct {
+type home struct {
 	mu     sync.Mutex
-	free   []*Batch[T]
+	free   []batch
 	used   int // batches under way
 	limit  int // that may be
 	wakeAt int // the producer waits until no more than these are under way; 0: it does not
 	outlet Outlet
+
+	newBatch func(*home) batch
 }
 
 // take returns an empty batch; over tells that it is beyond the limit. It returns nil if the overdraft is used up, too;
 // then the producer is woken when one comes back.
-func (h *home[T]) take() (b *Batch[T], over bool) {
+func (h *home) take() (b batch, over bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if most := h.limit + Overdraft(h.limit); h.used == most {
@@ -62,11 +105,11 @@ func (h *home[T]) take() (b *Batch[T], over bool) {
 		h.free = h.free[:n-1]
 		return b, over
 	}
-	return &Batch[T]{home: h}, over
+	return h.newBatch(h), over
 }
 
 // overdrawn tells whether more batches are under way than the limit; then the producer is woken when that changes.
-func (h *home[T]) overdrawn() bool {
+func (h *home) overdrawn() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.used <= h.limit {
@@ -77,15 +120,14 @@ func (h *home[T]) overdrawn() bool {
 }
 
 // underWay is how many batches are.
-func (h *home[T]) underWay() int {
+func (h *home) underWay() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.used
 }
 
 // put takes a batch back from the consumer.
-func (h *home[T]) put(b *Batch[T]) {
-	b.Records, b.Times, b.Marks = b.Records[:0], b.Times[:0], b.Marks[:0]
+func (h *home) put(b batch) {
 	h.mu.Lock()
 	h.used--
 	// Some of the overdraft are kept, as every wait for room begins with one.

@@ -6,12 +6,13 @@ import (
 	"log/slog"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/keyed"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/internal/records"
 )
 
 // NoTimestamp is the event time of a record that has none.
@@ -24,8 +25,7 @@ const MaxWatermark int64 = math.MaxInt64
 //
 // Record hands over one record by pointer. The pointer is valid during the call only: to keep the record, copy it.
 // Strings and slices inside may be kept, but they may hold a whole network frame in memory: clone what stays long.
-// The callee may change the record (object reuse), unless it says that it is ReadOnly; an upstream with several outputs
-// gives each that may its own copy.
+// The callee may change the record, unless it says that it is ReadOnly. No other operator sees the change.
 //
 // A Node that cannot go on calls Task.Fail, which does not return. End says that this input is over, after a last
 // Watermark(MaxWatermark); nothing follows it.
@@ -39,17 +39,15 @@ type Node[T any] interface {
 	End()
 }
 
-// ReadOnly is for a Node that changes no record: several such Nodes are given the same.
+// ReadOnly is for a Node that changes no record: several such Nodes are given the same one, if its type has no mutable
+// memory.
 type ReadOnly interface {
 	// ReadsOnly tells whether that is so, for the Nodes that get the same record from this one, too.
 	ReadsOnly() bool
 }
 
 // ReadsOnly tells whether a Node is ReadOnly.
-func ReadsOnly(node any) bool {
-	r, ok := node.(ReadOnly)
-	return ok && r.ReadsOnly()
-}
+func ReadsOnly(node any) bool { return records.ReadsOnly(node) }
 
 // Factory makes the operator of one subtask. outs holds a Node[U] for each output of the stream node, in order: the
 // main output, then side outputs. An output that nobody reads is a Node that discards.
@@ -174,11 +172,7 @@ func (c *Context) AtKey(err error) error {
 		return err
 	}
 	const most = 100
-	text := fmt.Sprint(key)
-	if len(text) > most {
-		text = strings.ToValidUTF8(text[:most], "") + "..."
-	}
-	return fmt.Errorf("key %s: %w", text, err)
+	return fmt.Errorf("key %s: %w", clip.Text(fmt.Sprint(key), most), err)
 }
 
 // KeyedState returns the keyed state of the operator, the same at every call.

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/flink-go/flink-go/internal/frame"
+	"github.com/flink-go/flink-go/internal/records"
 )
 
 type rec struct {
@@ -257,7 +258,7 @@ func TestPartitionOfAnotherTypeIsRefused(t *testing.T) {
 	if err == nil {
 		t.Error("accepted")
 	}
-	if _, err := typ.NewReader(discard[int]{}, ReaderConfig{}); err == nil {
+	if _, err := typ.NewReader(records.TypeOf[int]().Tee(nil), ReaderConfig{}); err == nil {
 		t.Error("a node of another type was accepted")
 	}
 }
@@ -311,7 +312,7 @@ func TestTeeGivesEachItsOwnCopy(t *testing.T) {
 			t.Error("a node of another type was accepted")
 		}
 	}()
-	typ.Tee([]any{discard[int]{}})
+	typ.Tee([]any{records.TypeOf[int]().Tee(nil)})
 }
 
 // Nodes that only read are given one record, and before those that may change it.
@@ -370,7 +371,7 @@ func TestRecordsAllocateNothing(t *testing.T) {
 				for _, m := range l.queues[i] {
 					switch d := m.Data.(type) {
 					case *Batch[rec]:
-						d.home.put(d)
+						d.release()
 					case *Frame:
 						d.Home.Release(d, true)
 					}

@@ -18,13 +18,13 @@ const thenIdle uint8 = 1
 const flightFrame = 64 << 10
 
 // Encode implements Input.
-func (r *reader[T]) Encode(m *Message, begun bool, emit func(frame []byte)) error {
+func (r *reader) Encode(m *Message, begun bool, emit func(frame []byte)) error {
 	var at progress
 	if begun {
 		at = r.at
 	}
 	switch d := m.Data.(type) {
-	case *Batch[T]:
+	case batch:
 		r.encodeBatch(d, at, emit)
 		return nil
 	case *Frame:
@@ -43,9 +43,10 @@ func (r *reader[T]) Encode(m *Message, begun bool, emit func(frame []byte)) erro
 	}
 }
 
-func (r *reader[T]) encodeBatch(b *Batch[T], at progress, emit func(frame []byte)) {
+func (r *reader) encodeBatch(b batch, at progress, emit func(frame []byte)) {
 	h := frame.Header{Kind: frame.Data}
-	times := len(b.Times) > 0
+	view := b.view()
+	times := len(view.times) > 0
 	if times {
 		h.Flags = frame.Timestamps
 	}
@@ -61,18 +62,18 @@ func (r *reader[T]) encodeBatch(b *Batch[T], at progress, emit func(frame []byte
 		h.Records, h.Marks = 0, 0
 	}
 	mark := at.marks
-	for i := at.records; i <= len(b.Records); i++ {
-		for ; mark < len(b.Marks) && b.Marks[mark].At <= i; mark++ {
-			marks = appendMark(marks, h.Records, b.Marks[mark].Time)
+	for i := at.records; i <= view.records; i++ {
+		for ; mark < len(view.marks) && view.marks[mark].At <= i; mark++ {
+			marks = appendMark(marks, h.Records, view.marks[mark].Time)
 			h.Marks++
 		}
-		if i == len(b.Records) {
+		if i == view.records {
 			break
 		}
 		if times {
-			buf = binary.LittleEndian.AppendUint64(buf, uint64(b.Times[i]))
+			buf = binary.LittleEndian.AppendUint64(buf, uint64(view.times[i]))
 		}
-		buf = r.codec.Append(buf, &b.Records[i])
+		buf = r.codec.Append(buf, b.record(i))
 		h.Records++
 		if len(buf) >= flightFrame {
 			flush()
@@ -88,7 +89,7 @@ func appendMark(to []byte, at uint32, time int64) []byte {
 	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint32(to, at), uint64(time))
 }
 
-func (r *reader[T]) encodeFrame(c int32, f *Frame, at progress, emit func(frame []byte)) error {
+func (r *reader) encodeFrame(c int32, f *Frame, at progress, emit func(frame []byte)) error {
 	records, marks, err := f.split(c)
 	if err != nil {
 		return err
@@ -111,7 +112,7 @@ func (r *reader[T]) encodeFrame(c int32, f *Frame, at progress, emit func(frame 
 }
 
 // Decode implements Input.
-func (r *reader[T]) Decode(b []byte, channel int32) (Message, error) {
+func (r *reader) Decode(b []byte, channel int32) (Message, error) {
 	if len(b) < frame.HeaderSize {
 		return Message{}, fmt.Errorf("record in flight of %d bytes", len(b))
 	}
@@ -137,7 +138,7 @@ func (r *reader[T]) Decode(b []byte, channel int32) (Message, error) {
 }
 
 // Deal implements Input.
-func (r *reader[T]) Deal(m *Message, partition any, parallelism, maxParallelism, subtask int) (left bool, err error) {
+func (r *reader) Deal(m *Message, partition any, parallelism, maxParallelism, subtask int) (left bool, err error) {
 	f, ok := m.Data.(*Frame)
 	if !ok {
 		return false, nil
@@ -150,11 +151,10 @@ func (r *reader[T]) Deal(m *Message, partition any, parallelism, maxParallelism,
 	if partition == nil {
 		return f.Header.Records > 0, nil
 	}
-	of, ok := partition.(Partition[T])
-	if !ok {
+	choose := r.typ.selector(partition, parallelism, maxParallelism)
+	if choose == nil {
 		return false, fmt.Errorf("channel %d: partition is a %T", m.Channel, partition)
 	}
-	choose := of(parallelism, maxParallelism)
 	kept, keep := p[:0], uint32(0)
 	for i := range f.Header.Records {
 		at := 0
@@ -164,11 +164,11 @@ func (r *reader[T]) Deal(m *Message, partition any, parallelism, maxParallelism,
 		if len(p) < at {
 			return false, fmt.Errorf("channel %d: record %d of %d has no room for its timestamp", m.Channel, i, f.Header.Records)
 		}
-		n, err := r.codec.Decode(p[at:], &r.slot)
+		n, err := r.codec.Decode(p[at:], r.slot)
 		if err != nil {
 			return false, fmt.Errorf("channel %d: record %d of %d: %w", m.Channel, i, f.Header.Records, err)
 		}
-		to := choose(&r.slot)
+		to := choose(r.slot)
 		if to < 0 || to >= parallelism {
 			return false, fmt.Errorf("channel %d: partitioner chose subtask %d of %d", m.Channel, to, parallelism)
 		}

@@ -8,7 +8,7 @@ func TestOverdraftIsBounded(t *testing.T) {
 	const credits = 6
 	for _, remote := range []bool{false, true} {
 		l, node, out, got := newLoop(t, 1, credits, 1, remote, SelectFirst, nil) // a batch for each record
-		interrupt := out.(*writer[rec]).interrupt
+		interrupt := out.(*writer).interrupt
 		waits := 0
 		deliver := l.deliver
 		l.deliver = func(i int) { waits++; deliver(i) }

@@ -3,24 +3,29 @@ package operator
 import (
 	"encoding/binary"
 	"fmt"
+	"reflect"
 	"sync/atomic"
 
-	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/internal/frame"
+	"github.com/flink-go/flink-go/internal/records"
+	"github.com/flink-go/flink-go/internal/serde"
 )
 
 // reader turns the messages of one input into calls of its Node. It lives on the task's goroutine.
-type reader[T any] struct {
-	node    Node[T]
-	codec   codec.Codec[T]
-	aliases bool
-	size    int
-	valve   valve
-	over    bool
-	shown   atomic.Int64 // valve.now, for other goroutines
-	slot    T            // the record being delivered, if it came in a frame
-	at      progress
-	scratch []byte // a frame for a checkpoint
+type reader struct {
+	node     records.Receiver
+	channels records.ChannelListener // node, if it is one
+	typ      *recordType
+	batches  reflect.Type // *Batch[T]
+	codec    *serde.Type
+	aliases  bool
+	size     int
+	valve    valve
+	over     bool
+	shown    atomic.Int64 // valve.now, for other goroutines
+	slot     any          // the record being delivered, if it came in a frame
+	at       progress
+	scratch  []byte // a frame for a checkpoint
 
 	interrupt *Interrupt
 
@@ -28,12 +33,17 @@ type reader[T any] struct {
 }
 
 // NewReader implements Type.
-func (t *recordType[T]) NewReader(node any, c ReaderConfig) (Input, error) {
-	n, err := t.node(node)
+func (t *recordType) NewReader(node any, c ReaderConfig) (Input, error) {
+	n, err := t.receiver(node)
 	if err != nil {
 		return nil, err
 	}
-	r := &reader[T]{node: n, codec: t.codec, aliases: t.aliases, size: t.size, valve: newValve(c.Channels), local: c.Local, remote: c.Remote, interrupt: c.Interrupt}
+	r := &reader{
+		node: n, typ: t, batches: reflect.TypeOf(t.newBatch(nil)), codec: t.codec, aliases: t.codec.Aliases(),
+		size: t.size, slot: t.record.New(), valve: newValve(c.Channels),
+		local: c.Local, remote: c.Remote, interrupt: c.Interrupt,
+	}
+	r.channels, _ = n.(records.ChannelListener)
 	r.shown.Store(r.valve.now)
 	if r.interrupt == nil {
 		r.interrupt = new(Interrupt)
@@ -48,31 +58,33 @@ func (t *recordType[T]) NewReader(node any, c ReaderConfig) (Input, error) {
 }
 
 // Ended implements Input.
-func (r *reader[T]) Ended() bool { return r.over }
+func (r *reader) Ended() bool { return r.over }
 
 // Watermark implements Input.
-func (r *reader[T]) Watermark() int64 { return r.shown.Load() }
+func (r *reader) Watermark() int64 { return r.shown.Load() }
 
 // Resume implements Input. The watermarks of the channels are not known again: they come with their records, and until
 // all have caught up the event time stays where it was.
-func (r *reader[T]) Resume(watermark int64) {
+func (r *reader) Resume(watermark int64) {
 	if r.valve.resume(watermark) {
 		r.advance()
 	}
 }
 
 // Read implements Input.
-func (r *reader[T]) Read(m *Message) (done bool, err error) {
+func (r *reader) Read(m *Message) (done bool, err error) {
 	switch m.Kind {
 	case frame.Data:
-		switch d := m.Data.(type) {
-		case *Batch[T]:
-			return r.batch(m.Channel, d), nil
-		case *Frame:
-			return r.frame(m.Channel, d)
-		default:
+		if r.channels != nil {
+			r.channels.FromChannel(m.Channel)
+		}
+		if f, ok := m.Data.(*Frame); ok {
+			return r.frame(m.Channel, f)
+		}
+		if reflect.TypeOf(m.Data) != r.batches {
 			return true, fmt.Errorf("channel %d carries a %T", m.Channel, m.Data)
 		}
+		return r.batch(m.Channel, m.Data.(batch)), nil
 	case frame.Watermark:
 		r.mark(m.Channel, m.Arg)
 		if m.ThenIdle {
@@ -88,71 +100,51 @@ func (r *reader[T]) Read(m *Message) (done bool, err error) {
 	return true, nil
 }
 
-// progress is how far the message has been read at which an Interrupt ended Read; all 0 between two messages.
+// progress is how far the current message has been read; all 0 between two messages. It is up to date after an
+// Interrupt and while a watermark is delivered, because a checkpoint may be taken between the timers that fire.
 type progress struct {
 	records int
 	marks   int
 	bytes   int // of a frame's payload
 }
 
-func (r *reader[T]) batch(c int32, b *Batch[T]) (done bool) {
+func (r *reader) batch(c int32, b batch) (done bool) {
+	view := b.view()
 	at, mark := r.at.records, r.at.marks
 	for {
-		to := len(b.Records)
-		if mark < len(b.Marks) {
-			to = b.Marks[mark].At
+		to := view.records
+		if mark < len(view.marks) {
+			to = view.marks[mark].At
 		}
-		if at = r.run(c, b, at, to); at < to {
-			r.at = progress{records: at, marks: mark}
+		if at < to {
+			r.wake(c)
+			at = b.deliver(r.node, at, to, r.interrupt)
+		}
+		r.at = progress{records: at, marks: mark}
+		if at < to {
 			return false
 		}
-		if mark == len(b.Marks) {
+		if mark == len(view.marks) {
 			break
 		}
-		r.mark(c, b.Marks[mark].Time)
+		r.mark(c, view.marks[mark].Time)
 		mark++
 	}
-	n := int64(len(b.Records))
+	n := int64(view.records)
 	r.local.Records.Add(n)
 	r.local.Bytes.Add(n * int64(r.size))
 	r.local.Buffers.Add(1)
 	r.at = progress{}
-	b.home.put(b)
+	b.release()
 	return true
 }
 
-// run delivers the records of b from from on, to the one before to or to an interrupt, and returns where it stopped.
-func (r *reader[T]) run(c int32, b *Batch[T], from, to int) int {
-	if from == to {
-		return to
-	}
-	r.wake(c)
-	node, interrupt := r.node, r.interrupt
-	if len(b.Times) == 0 {
-		for i := from; i < to; i++ {
-			node.Record(&b.Records[i], NoTimestamp)
-			if interrupt.IsSet() {
-				return i + 1
-			}
-		}
-		return to
-	}
-	for i := from; i < to; i++ {
-		node.Record(&b.Records[i], b.Times[i])
-		if interrupt.IsSet() {
-			return i + 1
-		}
-	}
-	return to
-}
-
-func (r *reader[T]) frame(c int32, f *Frame) (done bool, err error) {
+func (r *reader) frame(c int32, f *Frame) (done bool, err error) {
 	h := &f.Header
 	p, marks, err := f.split(c)
 	if err != nil {
 		return true, err
 	}
-	end := len(p)
 	p, marks = p[r.at.bytes:], marks[r.at.marks*frame.MarkSize:]
 	next := nextMark(marks)
 	node, interrupt, times := r.node, r.interrupt, h.Flags&frame.Timestamps != 0
@@ -163,6 +155,7 @@ func (r *reader[T]) frame(c int32, f *Frame) (done bool, err error) {
 	for i := first; i < h.Records; i++ {
 		if i == next {
 			for i == next {
+				r.at = f.progress(i, p, marks)
 				marks = r.markAt(c, marks)
 				next = nextMark(marks)
 			}
@@ -175,14 +168,14 @@ func (r *reader[T]) frame(c int32, f *Frame) (done bool, err error) {
 			}
 			ts, p = int64(binary.LittleEndian.Uint64(p)), p[8:]
 		}
-		n, err := r.codec.Decode(p, &r.slot)
+		n, err := r.codec.Decode(p, r.slot)
 		if err != nil {
 			return true, fmt.Errorf("channel %d: record %d of %d: %w", c, i, h.Records, err)
 		}
 		p = p[n:]
-		node.Record(&r.slot, ts)
+		node.Record(r.slot, ts)
 		if interrupt.IsSet() && i+1 < h.Records {
-			r.at = progress{records: int(i) + 1, marks: int(h.Marks) - len(marks)/frame.MarkSize, bytes: end - len(p)}
+			r.at = f.progress(i+1, p, marks)
 			return false, nil
 		}
 	}
@@ -190,6 +183,7 @@ func (r *reader[T]) frame(c int32, f *Frame) (done bool, err error) {
 		return true, fmt.Errorf("channel %d: %d bytes after the last of %d records", c, len(p), h.Records)
 	}
 	for len(marks) > 0 {
+		r.at = f.progress(h.Records, p, marks)
 		marks = r.markAt(c, marks)
 	}
 	r.remote.Records.Add(int64(h.Records))
@@ -200,8 +194,14 @@ func (r *reader[T]) frame(c int32, f *Frame) (done bool, err error) {
 	return true, nil
 }
 
+// progress is the position after so many records, at which rest and marks are still to be read.
+func (f *Frame) progress(read uint32, rest, marks []byte) progress {
+	all := int(f.Header.Marks)
+	return progress{int(read), all - len(marks)/frame.MarkSize, len(f.Payload) - all*frame.MarkSize - len(rest)}
+}
+
 // wake ends the rest of a channel that has records.
-func (r *reader[T]) wake(c int32) {
+func (r *reader) wake(c int32) {
 	if r.valve.wake(c) {
 		r.advance()
 	}
@@ -219,18 +219,18 @@ func nextMark(marks []byte) uint32 {
 func markTime(marks []byte) int64 { return int64(binary.LittleEndian.Uint64(marks[4:])) }
 
 // markAt applies the first of marks and returns the others.
-func (r *reader[T]) markAt(c int32, marks []byte) []byte {
+func (r *reader) markAt(c int32, marks []byte) []byte {
 	r.mark(c, markTime(marks))
 	return marks[frame.MarkSize:]
 }
 
 // advance tells the Node the input's new watermark.
-func (r *reader[T]) advance() {
+func (r *reader) advance() {
 	r.shown.Store(r.valve.now)
 	r.node.Watermark(r.valve.now)
 }
 
-func (r *reader[T]) mark(c int32, ts int64) {
+func (r *reader) mark(c int32, ts int64) {
 	if ts == idleMark {
 		moved, silent := r.valve.rest(c)
 		if moved {
@@ -248,7 +248,7 @@ func (r *reader[T]) mark(c int32, ts int64) {
 	}
 }
 
-func (r *reader[T]) end(c int32) {
+func (r *reader) end(c int32) {
 	moved, silent, all := r.valve.end(c)
 	switch {
 	case all:

@@ -2,10 +2,9 @@ package operator
 
 import (
 	"fmt"
-	"reflect"
-	"unsafe"
 
-	"github.com/flink-go/flink-go/graph/codec"
+	"github.com/flink-go/flink-go/internal/records"
+	"github.com/flink-go/flink-go/internal/serde"
 )
 
 // Type is the handle of a record type T without naming T: what the translation and the task need to connect
@@ -15,7 +14,7 @@ type Type interface {
 	String() string
 	// Fingerprint identifies the layout that records have between processes.
 	Fingerprint() uint64
-	// Tee returns one Node[T] in front of nodes, each a Node[T]: each but the last gets its own copy of a record.
+	// Tee returns one Node[T] in front of nodes, each a Node[T]: none sees what another does with a record.
 	// For no nodes it is one that discards.
 	Tee(nodes []any) any
 	// Counted returns a Node[T] in front of node that counts records.
@@ -30,36 +29,48 @@ type Type interface {
 
 // TypeOf returns the handle of T, or an error that names the path of what has no codec.
 func TypeOf[T any]() (Type, error) {
-	c, err := codec.For[T]()
-	if err != nil {
+	return newRecordType(recordType{
+		record:    records.TypeOf[T](),
+		newBatch:  func(h *home) batch { return &Batch[T]{home: h} },
+		newWriter: newTypedWriter[T],
+		selector: func(partition any, parallelism, maxParallelism int) func(any) int {
+			p, ok := partition.(Partition[T])
+			if !ok {
+				return nil
+			}
+			choose := p(parallelism, maxParallelism)
+			return func(v any) int { return choose(v.(*T)) }
+		},
+	})
+}
+
+// recordType implements Type. Its function fields are all that is compiled per record type.
+type recordType struct {
+	record   *records.Type
+	codec    *serde.Type
+	size     int
+	newBatch func(*home) batch
+	// Both return nil for a partition of another record type.
+	newWriter func(*writer, *WriterConfig) any
+	selector  func(partition any, parallelism, maxParallelism int) func(v any) int
+}
+
+func newRecordType(t recordType) (_ Type, err error) {
+	if t.codec, err = serde.Of(t.record.Go); err != nil {
 		return nil, err
 	}
-	var zero T
-	return &recordType[T]{
-		codec:       c,
-		name:        reflect.TypeFor[T]().String(),
-		fingerprint: codec.Fingerprint[T](),
-		aliases:     codec.Aliases[T](),
-		size:        int(unsafe.Sizeof(zero)),
-	}, nil
+	t.size = int(t.record.Go.Size())
+	return &t, nil
 }
 
-type recordType[T any] struct {
-	codec       codec.Codec[T]
-	name        string
-	fingerprint uint64
-	aliases     bool // decoded records may point into the frame
-	size        int
-}
+func (t *recordType) String() string      { return t.record.Go.String() }
+func (t *recordType) Fingerprint() uint64 { return t.codec.Fingerprint() }
 
-func (t *recordType[T]) String() string      { return t.name }
-func (t *recordType[T]) Fingerprint() uint64 { return t.fingerprint }
-
-// node asserts what came as any; that it is a Node[T] was checked when the graph was built.
-func (t *recordType[T]) node(n any) (Node[T], error) {
-	node, ok := n.(Node[T])
-	if !ok {
-		return nil, fmt.Errorf("%T takes no records of type %s", n, t.name)
+// receiver converts a Node[T].
+func (t *recordType) receiver(node any) (records.Receiver, error) {
+	r := t.record.Receiver(node)
+	if r == nil {
+		return nil, fmt.Errorf("%T takes no records of type %s", node, t)
 	}
-	return node, nil
+	return r, nil
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/flink-go/flink-go/core"
-	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/internal/frame"
+	"github.com/flink-go/flink-go/internal/serde"
 )
 
 const (
@@ -19,24 +19,25 @@ const (
 	MaxFrame = 256 << 20
 )
 
-// writer sends the records of one edge. It is the Node at the end of a chain and lives on the task's goroutine.
+// writer sends the records of one edge. With its typedWriter it ends a chain, and lives on the task's goroutine.
 //
 // A channel costs nothing before its first record: no state, no batch. Watermarks are not sent when they come but
 // noted, and travel with the next batch or flush, at their place between the records.
-type writer[T any] struct {
+type writer struct {
 	outlet  Outlet
-	codec   codec.Codec[T]
+	typ     *recordType
+	copier  *serde.Copier // of records that enter a batch; nil if they need no deep copy
+	codec   *serde.Type
 	sel     Selection
-	choose  func(*T) int
 	next    int // of the round robin
 	targets int
-	chans   []*channel[T] // nil before the first record; an entry is nil before its first record
-	open    []*channel[T] // what may hold something that was not sent
-	limit   int           // records of a full batch
-	segment int           // payload bytes of a full frame
-	size    int           // of a T
+	chans   []*channel // nil before the first record; an entry is nil before its first record
+	open    []*channel // what may hold something that was not sent
+	limit   int        // records of a full batch
+	segment int        // payload bytes of a full frame
+	size    int        // of a T
 
-	over      []*channel[T] // have more under way than their credits
+	over      []*channel // have more under way than their credits
 	interrupt *Interrupt
 
 	mark    int64  // the latest watermark, or idleMark
@@ -68,17 +69,17 @@ func Couple(outputs ...Output) {
 	}
 }
 
-func (w *writer[T]) join(p peer) { w.peers = append(w.peers, p) }
+func (w *writer) join(p peer) { w.peers = append(w.peers, p) }
 
 // sendTo sends what the channel to a target holds, if anything.
-func (w *writer[T]) sendTo(target int) {
+func (w *writer) sendTo(target int) {
 	if target < len(w.chans) && w.chans[target] != nil {
 		w.send(w.chans[target])
 	}
 }
 
 // sendFull sends a full batch or frame to target i.
-func (w *writer[T]) sendFull(i int, c *channel[T]) {
+func (w *writer) sendFull(i int, c *channel) {
 	for _, p := range w.peers {
 		p.sendTo(i)
 	}
@@ -86,14 +87,14 @@ func (w *writer[T]) sendFull(i int, c *channel[T]) {
 }
 
 // channel is the way from this subtask to one consumer.
-type channel[T any] struct {
-	batch  *Batch[T] // being filled, nil: none; always nil for a remote consumer
-	seen   uint32    // turn of the last mark
-	listed bool      // in writer.open
-	over   bool      // in writer.over
+type channel struct {
+	batch  batch  // being filled, nil: none; always nil for a remote consumer
+	seen   uint32 // turn of the last mark
+	listed bool   // in writer.open
+	over   bool   // in writer.over
 	link   Link
-	home   *home[T] // local
-	remote *remote  // remote
+	home   *home   // local
+	remote *remote // remote
 
 	markers []*LatencyMarker // to be sent behind the batch or frame that is being filled
 }
@@ -107,17 +108,14 @@ type remote struct {
 }
 
 // NewWriter implements Type.
-func (t *recordType[T]) NewWriter(c WriterConfig) (any, Output, error) {
-	w := &writer[T]{
+func (t *recordType) NewWriter(c WriterConfig) (any, Output, error) {
+	w := &writer{
 		outlet: c.Outlet, codec: t.codec, sel: c.Select, targets: c.Targets, size: t.size, traffic: c.Traffic,
-		epoch: uint64(c.Epoch),
+		epoch: uint64(c.Epoch), typ: t, copier: t.record.Copier,
 	}
-	if c.Select == SelectPartition {
-		p, ok := c.Partition.(Partition[T])
-		if !ok {
-			return nil, nil, fmt.Errorf("partition of %s is a %T", t.name, c.Partition)
-		}
-		w.choose = p(c.Targets, c.MaxParallelism)
+	node := t.newWriter(w, &c)
+	if node == nil {
+		return nil, nil, fmt.Errorf("partition of %s is a %T", t, c.Partition)
 	}
 	if c.Targets > 0 {
 		w.next = c.Start % c.Targets
@@ -137,76 +135,58 @@ func (t *recordType[T]) NewWriter(c WriterConfig) (any, Output, error) {
 	targets := max(c.Targets, 1)
 	w.segment = min(w.segment, max(writerBudget/(targets*Credits(targets)), minSegmentSize))
 	w.limit = min(max(w.segment/max(t.size, 1), 1), maxBatchRecords)
-	return w, w, nil
+	return node, w, nil
 }
 
 // ReadsOnly implements ReadOnly: a record is encoded or copied before Record returns.
-func (w *writer[T]) ReadsOnly() bool { return true }
+func (w *writer) ReadsOnly() bool { return true }
 
-// Record implements Node.
-func (w *writer[T]) Record(v *T, ts int64) {
-	i := 0
+// BorrowsRecords implements records.Borrower.
+func (w *writer) BorrowsRecords() bool { return true }
+
+// TakeRecords implements records.Taker: a record for one consumer moves into the batch without a deep copy.
+func (w *writer) TakeRecords() {
+	if w.sel != SelectAll {
+		w.copier = nil
+	}
+}
+
+// pick returns the targets [from, to) of the next record on an edge without a partitioner.
+func (w *writer) pick() (from, to int) {
 	switch w.sel {
-	case SelectFirst:
-	case SelectPartition:
-		i = w.choose(v)
 	case SelectRoundRobin:
-		i = w.next
+		from = w.next
 		if w.next++; w.next == w.targets {
 			w.next = 0
 		}
 	case SelectRandom:
-		i = int(rand.Uint32N(uint32(w.targets)))
+		from = int(rand.Uint32N(uint32(w.targets)))
 	case SelectAll:
-		for i := range w.targets {
-			w.put(i, v, ts)
-		}
-		return
+		return 0, w.targets
+	case SelectFirst, SelectPartition:
 	}
-	w.put(i, v, ts)
-}
-
-// put appends *v to the batch of target i.
-func (w *writer[T]) put(i int, v *T, ts int64) {
-	if uint(i) >= uint(len(w.chans)) {
-		w.grow(i)
-	}
-	c := w.chans[i]
-	if c == nil || c.batch == nil || c.seen != w.turn {
-		if c = w.begin(i); c.batch == nil {
-			w.encode(i, c, v, ts)
-			return
-		}
-	}
-	b := c.batch
-	b.Records = append(b.Records, *v)
-	if ts != NoTimestamp || len(b.Times) > 0 {
-		b.stamp(ts)
-	}
-	if len(b.Records) >= w.limit {
-		w.sendFull(i, c)
-	}
+	return from, from + 1
 }
 
 // grow makes room for channels before the first record, and refuses a target that does not exist.
-func (w *writer[T]) grow(i int) {
+func (w *writer) grow(i int) {
 	if i < 0 || i >= w.targets {
 		w.outlet.Fail(core.E("partition record", core.UserCode, "",
 			fmt.Errorf("partitioner chose subtask %d of %d", i, w.targets)))
 	}
-	w.chans = make([]*channel[T], w.targets)
+	w.chans = make([]*channel, w.targets)
 }
 
 // channel returns the state of target i, made and connected on first use.
-func (w *writer[T]) channel(i int) *channel[T] {
+func (w *writer) channel(i int) *channel {
 	c := w.chans[i]
 	if c == nil {
 		// What was flushed before went to this channel too.
-		c = &channel[T]{link: w.outlet.Connect(i), seen: w.flushed}
+		c = &channel{link: w.outlet.Connect(i), seen: w.flushed}
 		if c.link.Stream != nil {
 			c.remote = new(remote)
 		} else {
-			c.home = &home[T]{limit: max(c.link.Credits, 2), outlet: w.outlet}
+			c.home = &home{limit: max(c.link.Credits, 2), outlet: w.outlet, newBatch: w.typ.newBatch}
 		}
 		w.chans[i] = c
 	}
@@ -214,7 +194,7 @@ func (w *writer[T]) channel(i int) *channel[T] {
 }
 
 // begin sees to it that channel i has a batch or frame to fill and that it holds the latest mark.
-func (w *writer[T]) begin(i int) *channel[T] {
+func (w *writer) begin(i int) *channel {
 	c := w.channel(i)
 	if c.remote != nil {
 		if len(c.remote.buf) == 0 {
@@ -234,7 +214,7 @@ func (w *writer[T]) begin(i int) *channel[T] {
 	return c
 }
 
-func (w *writer[T]) beginBatch(c *channel[T]) {
+func (w *writer) beginBatch(c *channel) {
 	for {
 		var over bool
 		if c.batch, over = c.home.take(); over {
@@ -248,7 +228,7 @@ func (w *writer[T]) beginBatch(c *channel[T]) {
 	w.list(c)
 }
 
-func (w *writer[T]) beginFrame(c *channel[T]) {
+func (w *writer) beginFrame(c *channel) {
 	if c.link.Stream.Acquire() {
 		w.overdrew(c)
 	}
@@ -262,7 +242,7 @@ func (w *writer[T]) beginFrame(c *channel[T]) {
 }
 
 // overdrew notes that a batch or frame was begun without a credit.
-func (w *writer[T]) overdrew(c *channel[T]) {
+func (w *writer) overdrew(c *channel) {
 	if !c.over {
 		c.over = true
 		w.over = append(w.over, c)
@@ -271,7 +251,7 @@ func (w *writer[T]) overdrew(c *channel[T]) {
 }
 
 // overdrawn tells whether c has more under way than its credits.
-func (c *channel[T]) overdrawn() bool {
+func (c *channel) overdrawn() bool {
 	if c.remote != nil {
 		return c.link.Stream.Overdrawn()
 	}
@@ -279,7 +259,7 @@ func (c *channel[T]) overdrawn() bool {
 }
 
 // Usage implements Output.
-func (w *writer[T]) Usage() (used, credits int) {
+func (w *writer) Usage() (used, credits int) {
 	for _, c := range w.chans {
 		switch {
 		case c == nil: // no record has come for it
@@ -295,18 +275,18 @@ func (w *writer[T]) Usage() (used, credits int) {
 }
 
 // Full implements Output.
-func (w *writer[T]) Full() bool {
+func (w *writer) Full() bool {
 	if len(w.over) == 0 {
 		return false
 	}
-	w.over = slices.DeleteFunc(w.over, func(c *channel[T]) bool {
+	w.over = slices.DeleteFunc(w.over, func(c *channel) bool {
 		c.over = c.overdrawn()
 		return !c.over
 	})
 	return len(w.over) > 0
 }
 
-func (w *writer[T]) list(c *channel[T]) {
+func (w *writer) list(c *channel) {
 	if !c.listed {
 		c.listed = true
 		w.open = append(w.open, c)
@@ -314,16 +294,15 @@ func (w *writer[T]) list(c *channel[T]) {
 }
 
 // note adds the latest mark to a batch, at its place between the records.
-func (w *writer[T]) note(c *channel[T]) {
+func (w *writer) note(c *channel) {
 	c.seen = w.turn
-	c.batch.Marks = append(c.batch.Marks, Mark{len(c.batch.Records), w.mark})
-	if len(c.batch.Marks) >= maxMarks {
+	if c.batch.mark(w.mark) >= maxMarks {
 		w.send(c)
 		w.beginBatch(c)
 	}
 }
 
-func (w *writer[T]) noteRemote(c *channel[T]) {
+func (w *writer) noteRemote(c *channel) {
 	c.seen = w.turn
 	c.remote.marks = append(c.remote.marks, Mark{c.remote.records, w.mark})
 	if len(c.remote.marks) >= maxMarks {
@@ -334,7 +313,7 @@ func (w *writer[T]) noteRemote(c *channel[T]) {
 }
 
 // encode appends *v to the frame of a remote channel.
-func (w *writer[T]) encode(i int, c *channel[T], v *T, ts int64) {
+func (w *writer) encode(i int, c *channel, v any, ts int64) {
 	r := c.remote
 	if ts != NoTimestamp && !r.times {
 		if r.records > 0 {
@@ -357,7 +336,7 @@ func (w *writer[T]) encode(i int, c *channel[T], v *T, ts int64) {
 }
 
 // send sends what c holds, if anything.
-func (w *writer[T]) send(c *channel[T]) {
+func (w *writer) send(c *channel) {
 	if c.remote != nil {
 		w.sendFrame(c)
 		return
@@ -369,12 +348,12 @@ func (w *writer[T]) send(c *channel[T]) {
 	c.batch = nil
 	if c.seen != w.turn {
 		c.seen = w.turn
-		b.Marks = append(b.Marks, Mark{len(b.Records), w.mark})
+		b.mark(w.mark)
 	}
 	if len(w.taps) > 0 {
 		w.sample(b)
 	}
-	n := int64(len(b.Records))
+	n := int64(b.view().records)
 	w.traffic.Records.Add(n)
 	w.traffic.Bytes.Add(n * int64(w.size))
 	w.traffic.Buffers.Add(1)
@@ -384,7 +363,7 @@ func (w *writer[T]) send(c *channel[T]) {
 	}
 }
 
-func (w *writer[T]) sendFrame(c *channel[T]) {
+func (w *writer) sendFrame(c *channel) {
 	r := c.remote
 	if len(r.buf) == 0 {
 		return
@@ -421,12 +400,12 @@ func (w *writer[T]) sendFrame(c *channel[T]) {
 }
 
 // filling tells whether there is a batch or frame that was begun.
-func (c *channel[T]) filling() bool {
+func (c *channel) filling() bool {
 	return c.batch != nil || c.remote != nil && len(c.remote.buf) > 0
 }
 
 // Latency implements Output.
-func (w *writer[T]) Latency(m *LatencyMarker) {
+func (w *writer) Latency(m *LatencyMarker) {
 	if w.ended != nil || w.targets == 0 {
 		return
 	}
@@ -442,14 +421,14 @@ func (w *writer[T]) Latency(m *LatencyMarker) {
 	w.outlet.Flush()
 }
 
-func (w *writer[T]) sendMarkers(c *channel[T]) {
+func (w *writer) sendMarkers(c *channel) {
 	for _, m := range c.markers {
 		w.sendMarker(c.link, m)
 	}
 	c.markers = c.markers[:0]
 }
 
-func (w *writer[T]) sendMarker(to Link, m *LatencyMarker) {
+func (w *writer) sendMarker(to Link, m *LatencyMarker) {
 	if to.Stream == nil {
 		to.Gate.Put(Message{Kind: frame.Latency, Input: to.Input, Channel: to.Channel, Data: m})
 		return
@@ -458,7 +437,7 @@ func (w *writer[T]) sendMarker(to Link, m *LatencyMarker) {
 }
 
 // control sends an element without records to target i. It allocates nothing for a local channel that was never used.
-func (w *writer[T]) control(i int, kind frame.Kind, arg int64) {
+func (w *writer) control(i int, kind frame.Kind, arg int64) {
 	link := w.link(i)
 	if link.Stream == nil {
 		link.Gate.Put(Message{Kind: kind, Input: link.Input, Channel: link.Channel, Arg: arg})
@@ -468,7 +447,7 @@ func (w *writer[T]) control(i int, kind frame.Kind, arg int64) {
 }
 
 // link returns the way to target i.
-func (w *writer[T]) link(i int) Link {
+func (w *writer) link(i int) Link {
 	if w.ended != nil {
 		return w.ended[i]
 	}
@@ -479,7 +458,7 @@ func (w *writer[T]) link(i int) Link {
 }
 
 // Watermark implements Node.
-func (w *writer[T]) Watermark(ts int64) {
+func (w *writer) Watermark(ts int64) {
 	if ts == idleMark || ts == w.mark && w.turn > 0 {
 		return
 	}
@@ -488,7 +467,7 @@ func (w *writer[T]) Watermark(ts int64) {
 }
 
 // Idle implements Node.
-func (w *writer[T]) Idle() {
+func (w *writer) Idle() {
 	// A watermark that has not reached all channels must not be replaced by the idle mark.
 	w.Flush()
 	w.mark = idleMark
@@ -496,7 +475,7 @@ func (w *writer[T]) Idle() {
 }
 
 // End implements Node.
-func (w *writer[T]) End() {
+func (w *writer) End() {
 	w.Flush()
 	ways := make([]Link, w.targets)
 	for i := range ways {
@@ -510,10 +489,10 @@ func (w *writer[T]) End() {
 }
 
 // Pending implements Output.
-func (w *writer[T]) Pending() bool { return len(w.open) > 0 || w.flushed != w.turn }
+func (w *writer) Pending() bool { return len(w.open) > 0 || w.flushed != w.turn }
 
 // Flush implements Output.
-func (w *writer[T]) Flush() {
+func (w *writer) Flush() {
 	if !w.Pending() {
 		return
 	}
@@ -543,7 +522,7 @@ func (w *writer[T]) Flush() {
 }
 
 // Barrier implements Output.
-func (w *writer[T]) Barrier(b *Barrier) {
+func (w *writer) Barrier(b *Barrier) {
 	w.Flush()
 	var encoded []byte
 	for i := range w.targets {

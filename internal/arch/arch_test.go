@@ -20,7 +20,7 @@ var layers = map[string][]string{
 	"graph/codec":    {"core"},
 	"graph/snapshot": {"core"},
 	"graph/keyed":    {"core", "graph/codec", "graph/snapshot"},
-	"graph/operator": {"core", "graph/codec", "graph/keyed", "graph/snapshot", "internal/frame"},
+	"graph/operator": {"core", "graph/codec", "graph/keyed", "graph/snapshot", "internal/frame", "internal/records"},
 	"graph":          {"core", "graph/operator"},
 	"graph/preview":  {},
 	"graph/compat":   {"core", "graph", "graph/codec", "graph/keyed", "graph/snapshot"},
@@ -77,7 +77,7 @@ var layers = map[string][]string{
 		"runtime/checkpoint", "runtime/checkpoint/storage", "runtime/registry"},
 
 	"api":        {},
-	"api/stream": {"core", "graph", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream/state", "rpc/proto"},
+	"api/stream": {"core", "graph", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream/state", "rpc/proto", "internal/operators"},
 	// Descriptors of state, which the functions of a program declare.
 	"api/stream/state":  {"core", "graph/codec", "graph/keyed", "graph/snapshot"},
 	"api/stream/window": {"core", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream", "api/stream/state"},
@@ -86,6 +86,8 @@ var layers = map[string][]string{
 	"api/stream/streamtest": {"core", "graph", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream", "rpc/proto"},
 	"api/job": {"core", "conf", "graph", "rpc", "rpc/proto", "api/stream", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage",
 		"runtime/state/pebble", "runtime/task", "runtime/worker"},
+
+	"internal/operators": {"core", "graph/operator", "graph/snapshot", "internal/drops", "internal/records"},
 
 	"connectors/": {"core", "graph/operator", "api/stream", "api/stream/state", "connectors/internal/"},
 	// Pipelines are a data plane of their own: frames and codecs are those of the other one.

@@ -128,12 +128,17 @@ func functionOf(stack []string) (f function) {
 				}
 			}
 			f.name = bare(name)
-		case strings.Contains(name, "Operator[") || strings.Contains(name, "/graph/operator.") || strings.Contains(name, "/runtime/task."):
-			f.sink = strings.Contains(name, "sinkOperator[")
+		case slices.ContainsFunc(operatorFrames, func(part string) bool { return strings.Contains(name, part) }):
+			f.sink = strings.Contains(name, "sinkOperator") || strings.Contains(name, "typedSink[")
 			return f
 		}
 	}
 	return f
+}
+
+// operatorFrames mark the functions that call those of a program. The first is for binaries of older releases.
+var operatorFrames = []string{
+	"Operator[", "/internal/operators.", "/internal/windowing.", "/internal/sources.", "/graph/operator.", "/runtime/task.",
 }
 
 const project = "github.com/flink-go/flink-go/"

@@ -1,4 +1,4 @@
-package stream
+package operators
 
 import (
 	"cmp"
@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/flink-go/flink-go/core"
-	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/serde"
 )
 
 // Sections of an asyncOperator. What a call has returned is not kept: a restored attempt calls again.
@@ -25,41 +25,37 @@ const asyncFormat = 1
 // asyncMeta is Section.Meta of asyncSection.
 type asyncMeta struct {
 	Format int           `json:"format"`
-	Schema *codec.Schema `json:"schema"`
+	Schema *serde.Schema `json:"schema"`
 }
 
 // asyncEntry is a record in flight and the mark behind it: event time, watermark and idleness, then the record.
-type asyncEntry[T any] struct {
+type asyncEntry struct {
 	ts   int64
 	mark asyncMark
-	v    T
+	v    any
 }
 
 const asyncHead = 17 // bytes before the record
 
 // Snapshot implements operator.Snapshotter.
-func (n *asyncOperator[T, U]) Snapshot(w snapshot.Writer, _ *operator.Barrier) error {
-	c, err := codec.For[T]()
-	if err != nil {
-		return n.ctx.failed("snapshot", err)
-	}
+func (n *asyncOperator) Snapshot(w snapshot.Writer, _ *operator.Barrier) error {
 	section, own, err := n.sections(w)
 	if err != nil {
-		return n.ctx.failed("snapshot", err)
+		return n.base.Failed("snapshot", err)
 	}
 	var buf []byte
-	n.inFlight(func(e *asyncEntry[T]) {
+	n.inFlight(func(e *asyncEntry) {
 		idle := byte(0)
 		if e.mark.idle {
 			idle = 1
 		}
 		buf = binary.LittleEndian.AppendUint64(buf[:0], uint64(e.ts))
 		buf = binary.LittleEndian.AppendUint64(buf, uint64(e.mark.watermark))
-		buf = c.Append(append(buf, idle), &e.v)
+		buf = n.codec.Append(append(buf, idle), e.v)
 		w.Block(section, 0, buf)
 	})
 	passed := n.queue.passed
-	if n.begin != NoTimestamp {
+	if n.begin != operator.NoTimestamp {
 		passed = n.begin
 	}
 	w.Block(own, 0, binary.LittleEndian.AppendUint64(nil, uint64(passed)))
@@ -67,31 +63,27 @@ func (n *asyncOperator[T, U]) Snapshot(w snapshot.Writer, _ *operator.Barrier) e
 }
 
 // sections begins both sections.
-func (n *asyncOperator[T, U]) sections(w snapshot.Writer) (flight, passed int, err error) {
-	schema, err := codec.SchemaOf[T]()
+func (n *asyncOperator) sections(w snapshot.Writer) (flight, passed int, err error) {
+	meta, err := json.Marshal(asyncMeta{asyncFormat, n.codec.Schema()})
 	if err != nil {
 		return 0, 0, err
 	}
-	meta, err := json.Marshal(asyncMeta{asyncFormat, schema})
-	if err != nil {
-		return 0, 0, err
-	}
-	op := n.ctx.op.Operator
+	op := n.base.Op.Operator
 	return w.Section(snapshot.Section{Operator: op, Kind: snapshot.Split, Name: asyncSection, Meta: meta}),
 		w.Section(snapshot.Section{Operator: op, Kind: snapshot.Raw, Name: asyncPassed}), nil
 }
 
 // inFlight calls each with the records whose results have not left, in their order.
-func (n *asyncOperator[T, U]) inFlight(each func(*asyncEntry[T])) {
-	var slots []*asyncSlot[T, U]
+func (n *asyncOperator) inFlight(each func(*asyncEntry)) {
+	var slots []*asyncSlot
 	for i := range n.slots {
 		if n.slots[i].waiting {
 			slots = append(slots, &n.slots[i])
 		}
 	}
-	slices.SortFunc(slots, func(a, b *asyncSlot[T, U]) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortFunc(slots, func(a, b *asyncSlot) int { return cmp.Compare(a.seq, b.seq) })
 	for i, s := range slots {
-		e := asyncEntry[T]{ts: s.ts, v: s.in, mark: asyncMark{watermark: NoTimestamp}}
+		e := asyncEntry{ts: s.ts, v: s.in, mark: asyncMark{watermark: operator.NoTimestamp}}
 		if (i == len(slots)-1 || slots[i+1].segment != s.segment) && s.segment != n.queue.tail {
 			e.mark = n.queue.marksUpTo(s.segment, func() uint64 {
 				if i == len(slots)-1 {
@@ -108,10 +100,10 @@ func (n *asyncOperator[T, U]) inFlight(each func(*asyncEntry[T])) {
 }
 
 // marksUpTo is what the marks of segments [from, to) say together.
-func (q *asyncQueue[T, U]) marksUpTo(from, to uint64) asyncMark {
-	all := asyncMark{watermark: NoTimestamp}
+func (q *asyncQueue) marksUpTo(from, to uint64) asyncMark {
+	all := asyncMark{watermark: operator.NoTimestamp}
 	for ; from < to; from++ {
-		if m := q.at(from).mark; m.watermark != NoTimestamp || m.idle {
+		if m := q.at(from).mark; m.watermark != operator.NoTimestamp || m.idle {
 			all.watermark, all.idle = max(all.watermark, m.watermark), m.idle
 		}
 	}
@@ -119,13 +111,13 @@ func (q *asyncQueue[T, U]) marksUpTo(from, to uint64) asyncMark {
 }
 
 // restore reads what a checkpoint has.
-func (n *asyncOperator[T, U]) restore() error {
-	r, op := n.ctx.op.Restored, n.ctx.op
+func (n *asyncOperator) restore() error {
+	r, op := n.base.Op.Restored, n.base.Op
 	if r == nil {
 		return nil
 	}
 	own := r.Own(op.Subtask, op.Parallelism)
-	var read codec.Reader[T]
+	var read *serde.Reader
 	if err := r.Find(snapshot.Split, asyncSection, func(p *snapshot.Part, section int) error {
 		var meta asyncMeta
 		if err := json.Unmarshal(p.Sections[section].Meta, &meta); err != nil {
@@ -135,7 +127,7 @@ func (n *asyncOperator[T, U]) restore() error {
 			return fmt.Errorf("records in flight have format %d: this release reads format %d", meta.Format, asyncFormat)
 		}
 		var err error
-		read, err = codec.ReaderFor[T](meta.Schema)
+		read, err = n.codec.Reader(meta.Schema)
 		return err
 	}); err != nil {
 		return err
@@ -144,20 +136,21 @@ func (n *asyncOperator[T, U]) restore() error {
 		if len(payload) < asyncHead {
 			return errBadEntry
 		}
-		e := asyncEntry[T]{ts: int64(binary.LittleEndian.Uint64(payload)), mark: asyncMark{int64(binary.LittleEndian.Uint64(payload[8:])), payload[16] == 1}}
+		e := asyncEntry{ts: int64(binary.LittleEndian.Uint64(payload)), mark: asyncMark{int64(binary.LittleEndian.Uint64(payload[8:])), payload[16] == 1}}
+		e.v = n.input.New()
 		rest := slices.Clone(payload[asyncHead:])
-		if m, err := read.Decode(rest, &e.v); err != nil || m != len(rest) {
+		if m, err := read.Decode(rest, e.v); err != nil || m != len(rest) {
 			return errors.Join(errBadEntry, err)
 		}
 		if own == nil { // watermarks of one subtask say nothing about records of another
-			e.mark = asyncMark{watermark: NoTimestamp}
+			e.mark = asyncMark{watermark: operator.NoTimestamp}
 		}
 		n.again = append(n.again, e)
 		return nil
 	}); err != nil {
 		return err
 	}
-	least, some := NoTimestamp, false
+	least, some := operator.NoTimestamp, false
 	err := r.Find(snapshot.Raw, asyncPassed, func(p *snapshot.Part, section int) error {
 		return p.Read(section, core.KeyGroupRange{}, func(_ int, payload []byte) error {
 			if len(payload) != 8 {
@@ -182,29 +175,29 @@ func (n *asyncOperator[T, U]) restore() error {
 var errBadEntry = errors.New("a record in flight is damaged")
 
 // AfterRestore implements operator.Restorer.
-func (n *asyncOperator[T, U]) AfterRestore() error {
-	if n.begin != NoTimestamp || len(n.again) > 0 {
-		n.ctx.Run(func() { n.resume(false) }) // should no input come
+func (n *asyncOperator) AfterRestore() error {
+	if n.begin != operator.NoTimestamp || len(n.again) > 0 {
+		n.base.Op.Task.Run(func() { n.resume(false) }) // should no input come
 	}
 	return nil
 }
 
 // resume takes in the records that were in flight, before anything else comes: all of them, or those for which there is
 // room.
-func (n *asyncOperator[T, U]) resume(all bool) {
-	if n.begin != NoTimestamp {
+func (n *asyncOperator) resume(all bool) {
+	if n.begin != operator.NoTimestamp {
 		n.queue.watermark(n.begin)
-		n.begin = NoTimestamp
+		n.begin = operator.NoTimestamp
 	}
 	for len(n.again) > 0 && (all || len(n.free) > 0) {
 		if len(n.free) == 0 {
-			n.ctx.op.Task.Yield() // and what runs then may go on here
+			n.base.Op.Task.Yield() // and what runs then may go on here
 			continue
 		}
 		e := n.again[0]
 		n.again = n.again[1:]
-		n.take(&e.v, e.ts)
-		if e.mark.watermark != NoTimestamp {
+		n.take(e.v, e.ts)
+		if e.mark.watermark != operator.NoTimestamp {
 			n.queue.watermark(e.mark.watermark)
 		}
 		if e.mark.idle {
@@ -214,4 +207,10 @@ func (n *asyncOperator[T, U]) resume(all bool) {
 	if len(n.again) == 0 {
 		n.again = nil
 	}
+}
+
+// Declare implements operator.Declarer.
+func (n *asyncOperator) Declare(w snapshot.Writer) error {
+	_, _, err := n.sections(w)
+	return err
 }

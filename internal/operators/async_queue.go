@@ -1,23 +1,25 @@
-package stream
+package operators
+
+import "github.com/flink-go/flink-go/graph/operator"
 
 // asyncQueue keeps the order of what is under way in an asyncOperator. It is a row of segments: within one, results
 // leave as they come, those of the next only after all of the one before. A segment ends at a mark: the watermarks and
 // idleness that came after its records. If the order of records is to be kept, each has a segment of its own.
 //
 // It is plain data, without goroutine or clock.
-type asyncQueue[T, U any] struct {
+type asyncQueue struct {
 	ordered    bool
-	segments   []asyncSegment[T, U] // a ring; more than there can be records
-	head, tail uint64               // numbers of the first segment and of the one that takes records
-	emit       func(*asyncSlot[T, U])
-	out        control
+	segments   []asyncSegment // a ring; more than there can be records
+	head, tail uint64         // numbers of the first segment and of the one that takes records
+	emit       func(*asyncSlot)
+	out        Control
 	passed     int64 // the last watermark that has left
 }
 
-type asyncSegment[T, U any] struct {
-	records     int              // that it ever took
-	open        int              // of them, those without a result
-	first, last *asyncSlot[T, U] // with a result, but waiting for the segments before
+type asyncSegment struct {
+	records     int        // that it ever took
+	open        int        // of them, those without a result
+	first, last *asyncSlot // with a result, but waiting for the segments before
 	mark        asyncMark
 }
 
@@ -27,21 +29,21 @@ type asyncMark struct {
 	idle      bool  // after the watermark
 }
 
-func newAsyncQueue[T, U any](capacity int, ordered bool, out control, emit func(*asyncSlot[T, U])) asyncQueue[T, U] {
-	q := asyncQueue[T, U]{ordered: ordered, segments: make([]asyncSegment[T, U], capacity+2), emit: emit, out: out, passed: NoTimestamp}
-	*q.at(0) = asyncSegment[T, U]{mark: asyncMark{watermark: NoTimestamp}}
+func newAsyncQueue(capacity int, ordered bool, out Control, emit func(*asyncSlot)) asyncQueue {
+	q := asyncQueue{ordered: ordered, segments: make([]asyncSegment, capacity+2), emit: emit, out: out, passed: operator.NoTimestamp}
+	*q.at(0) = asyncSegment{mark: asyncMark{watermark: operator.NoTimestamp}}
 	return q
 }
 
-func (q *asyncQueue[T, U]) at(number uint64) *asyncSegment[T, U] {
+func (q *asyncQueue) at(number uint64) *asyncSegment {
 	return &q.segments[number%uint64(len(q.segments))]
 }
 
 // empty tells whether nothing is under way.
-func (q *asyncQueue[T, U]) empty() bool { return q.head == q.tail && q.at(q.head).open == 0 }
+func (q *asyncQueue) empty() bool { return q.head == q.tail && q.at(q.head).open == 0 }
 
 // add puts a record at the end.
-func (q *asyncQueue[T, U]) add(s *asyncSlot[T, U]) {
+func (q *asyncQueue) add(s *asyncSlot) {
 	s.segment = q.tail
 	g := q.at(q.tail)
 	g.records++
@@ -52,20 +54,20 @@ func (q *asyncQueue[T, U]) add(s *asyncSlot[T, U]) {
 }
 
 // cut ends the last segment.
-func (q *asyncQueue[T, U]) cut() {
+func (q *asyncQueue) cut() {
 	q.tail++
-	*q.at(q.tail) = asyncSegment[T, U]{mark: asyncMark{watermark: NoTimestamp}}
+	*q.at(q.tail) = asyncSegment{mark: asyncMark{watermark: operator.NoTimestamp}}
 }
 
 // border is the mark after all records that are under way.
-func (q *asyncQueue[T, U]) border() *asyncMark {
+func (q *asyncQueue) border() *asyncMark {
 	if q.at(q.tail).records > 0 {
 		q.cut()
 	}
 	return &q.at(q.tail - 1).mark
 }
 
-func (q *asyncQueue[T, U]) watermark(ts int64) {
+func (q *asyncQueue) watermark(ts int64) {
 	if q.empty() {
 		q.pass(ts)
 		return
@@ -75,12 +77,12 @@ func (q *asyncQueue[T, U]) watermark(ts int64) {
 }
 
 // pass lets a watermark out.
-func (q *asyncQueue[T, U]) pass(ts int64) {
+func (q *asyncQueue) pass(ts int64) {
 	q.passed = ts
 	q.out.Watermark(ts)
 }
 
-func (q *asyncQueue[T, U]) idle() {
+func (q *asyncQueue) idle() {
 	if q.empty() {
 		q.out.Idle()
 		return
@@ -89,7 +91,7 @@ func (q *asyncQueue[T, U]) idle() {
 }
 
 // settle takes note that a record has its results and emits what may leave now.
-func (q *asyncQueue[T, U]) settle(s *asyncSlot[T, U]) {
+func (q *asyncQueue) settle(s *asyncSlot) {
 	g := q.at(s.segment)
 	g.open--
 	if s.segment != q.head {
@@ -104,7 +106,7 @@ func (q *asyncQueue[T, U]) settle(s *asyncSlot[T, U]) {
 	}
 	q.emit(s)
 	for q.head != q.tail && q.at(q.head).open == 0 {
-		if m := q.at(q.head).mark; m.watermark != NoTimestamp {
+		if m := q.at(q.head).mark; m.watermark != operator.NoTimestamp {
 			q.pass(m.watermark)
 			if m.idle {
 				q.out.Idle()
