@@ -33,9 +33,10 @@ func BenchmarkValue(b *testing.B) {
 					}
 				}
 				var k [2]int64
+				hash := hashOf[[2]int64](b)
 				touch := func(i int) {
 					k[0], k[1] = int64(i), int64(i)
-					rows.SetKey(&k, rows.hashOf(&k))
+					rows.SetKey(&k, hash(&k))
 					for _, value := range values {
 						v, _ := value.Ref()
 						v[0]++
@@ -166,8 +167,9 @@ func BenchmarkCollect(b *testing.B) {
 			old := debug.SetGCPercent(400)
 			defer debug.SetGCPercent(old)
 			var k int64
+			hash := hashOf[int64](b)
 			for k = range int64(keys) {
-				rows.SetKey(&k, rows.hashOf(&k))
+				rows.SetKey(&k, hash(&k))
 				if strings {
 					s := fmt.Sprint("user-", k)
 					text.Set(&s)

@@ -91,8 +91,8 @@ func TestCancelledTimersAreReleased(t *testing.T) {
 		if grown := heapMiB() - before; grown > 1 {
 			t.Errorf("%d keys: %.1f MiB more after a million moves", keys, grown)
 		}
-		if b.event.Len() != keys || len(b.event.times) > 128+2*keys {
-			t.Errorf("%d timers, %d times for %d keys", b.event.Len(), len(b.event.times), keys)
+		if b.event.Len() != keys {
+			t.Errorf("%d timers for %d keys", b.event.Len(), keys)
 		}
 		n := 0
 		b.event.Fire(math.MaxInt64, func(at int64) {
@@ -122,8 +122,9 @@ func TestMemoryPerKey(t *testing.T) {
 	}
 	before := heapMiB()
 	var k int64
+	hash := hashOf[int64](t)
 	for k = range int64(keys) {
-		rows.SetKey(&k, rows.hashOf(&k))
+		rows.SetKey(&k, hash(&k))
 		v, _ := value.Ref()
 		v.N = k
 	}

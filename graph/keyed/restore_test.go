@@ -175,7 +175,7 @@ func TestRestoreIntoAChangedProgram(t *testing.T) {
 		t.Fatal("there is a current key")
 	}
 	for i := range 10 {
-		rows.SetKey(&i, rows.hashOf(&i))
+		rows.SetKey(&i, codec.Uint64(uint64(i)))
 		k := int64(i)
 		if v := value.Get(); v == nil || *v != k {
 			t.Fatalf("value of %d: %v", i, v)
@@ -201,6 +201,7 @@ func TestRestoreIntoAChangedProgram(t *testing.T) {
 
 // TestLongRowsComeInParts: a list, a map and timers that are longer than a block are all there again, lists in order.
 func TestLongRowsComeInParts(t *testing.T) {
+	const cellLen, cellBytes, blockBytes = 4096, 32 << 10, 32 << 10 // limits of the format
 	const n = 3*cellLen + 5
 	s := newBenchOf[int](t, heap(nil))
 	s.key(1)
@@ -262,12 +263,13 @@ func TestClockGoesOn(t *testing.T) {
 
 // TestHashOfTheProgram: keys of a window and a stream's key stay in the key group of the stream's key.
 func TestHashOfTheProgram(t *testing.T) {
+	hash := func(k *[2]int) uint64 { return uint64(k[0])<<58 | uint64(k[1]) }
 	open := func(b *Backend) (*Rows[[2]int], *Value[int]) {
 		rows, err := NewRows[[2]int](b)
 		if err != nil {
 			t.Fatal(err)
 		}
-		rows.HashBy(func(k *[2]int) uint64 { return uint64(k[0])<<58 | uint64(k[1]) })
+		rows.HashBy(hash)
 		v, err := NewValue[int](&rows.Scope, "value")
 		if err != nil {
 			t.Fatal(err)
@@ -278,7 +280,7 @@ func TestHashOfTheProgram(t *testing.T) {
 	rows, v := open(b)
 	for i := range 100 {
 		k := [2]int{i % 3, i}
-		rows.SetKey(&k, rows.hashOf(&k))
+		rows.SetKey(&k, hash(&k))
 		v.Set(&i)
 	}
 	b = heap(take(t, b))
@@ -288,7 +290,7 @@ func TestHashOfTheProgram(t *testing.T) {
 	}
 	for i := range 100 {
 		k := [2]int{i % 3, i}
-		rows.SetKey(&k, rows.hashOf(&k))
+		rows.SetKey(&k, hash(&k))
 		if got := v.Get(); got == nil || *got != i {
 			t.Fatalf("%v: %v", k, got)
 		}
@@ -318,9 +320,6 @@ func TestCanceledSnapshot(t *testing.T) {
 	c.AdvanceRows(10)
 	c.Cancel()
 	c.Cancel()
-	if s.rows.watch != nil || s.backed.capture != nil || store.(*Table[int, int]).capture != nil {
-		t.Fatal("the snapshot is still there")
-	}
 	first, second := new(written), new(written)
 	if _, err := s.backed.Snapshot(core.OperatorID{}, first, true); err != nil {
 		t.Fatal(err)

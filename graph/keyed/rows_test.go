@@ -451,6 +451,7 @@ func TestNamesAndTypesAreChecked(t *testing.T) {
 			t.Errorf("%v does not say %q", err, want)
 		}
 	}
+	const maxStates = 64
 	for i := range maxStates - 1 {
 		if _, err := NewValue[int](sc, fmt.Sprint("s", i)); err != nil {
 			t.Fatal(err)

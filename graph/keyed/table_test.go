@@ -20,11 +20,16 @@ func newTable[K comparable, V any](t testing.TB) (*Table[K, V], func(*K) uint64)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return table, hashOf[K](t)
+}
+
+func hashOf[K comparable](t testing.TB) func(*K) uint64 {
+	t.Helper()
 	hash, err := codec.HashFor[K]()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return table, hash
+	return hash
 }
 
 // TestTableIsAMap runs random operations against a Go map.

@@ -1,0 +1,227 @@
+package state
+
+import "reflect"
+
+// CacheBudget is how much memory the decoded state above one KeyValue may take. It belongs to the goroutine of the
+// task.
+//
+// Each set of rows and each store is a cache. One may use what the others leave; when all is used, those give way that
+// have more than their equal share, each when it is used next.
+type CacheBudget struct {
+	bytes  int
+	used   int
+	caches int
+}
+
+// NewCacheBudget returns a budget of so many bytes.
+func NewCacheBudget(bytes int64) *CacheBudget { return &CacheBudget{bytes: int(bytes)} }
+
+// Lend takes so many bytes off the budget, for something else that the same memory is for, or gives them back if the
+// number is negative.
+func (b *CacheBudget) Lend(bytes int) { b.bytes -= bytes }
+
+// Budgeted is a KeyValue that says how much memory the decoded state above it may take.
+type Budgeted interface {
+	KeyValue
+	CacheBudget() *CacheBudget
+}
+
+// defaultCacheBytes is the budget above a KeyValue that has none.
+const defaultCacheBytes = 16 << 20
+
+// over tells whether a cache of so many bytes must give way. Once it does, it makes room for more than the next row.
+func (b *CacheBudget) over(bytes int, evicting bool) bool {
+	limit := b.bytes
+	if evicting {
+		limit = limit / 16 * 15
+	}
+	return b.used > limit && bytes > limit/b.caches
+}
+
+// rowCache holds the rows of a Scope on disk that were used last. A row in memory has, per state, a cell with what is
+// known of the key: what the program reads and changes in place. Cells that were changed are written when their row
+// makes room for another, many rows at a time.
+//
+// The key of a state on disk is the prefix of the backend, the number of the state, the key group and the encoded key,
+// the first two of these in 2 bytes each, high byte first. So what belongs to a key group is one range in each state.
+type rowCache struct {
+	sc      *Scope
+	kv      KeyValue
+	finder  finder // of kv
+	budget  *CacheBudget
+	keys    rowKeys
+	columns []diskColumn
+	rowSize int // bytes of a row without what its cells point to
+
+	heat     []heat       // by row
+	captured heat         // each snapshot turns it over, and so makes all rows pending
+	capture  *diskCapture // nil unless a row may be pending
+	settles  *diskCapture // nil unless a row may be settled
+	next     int          // row that it looks at next
+	rows     int          // in memory
+	bytes    int          // of the rows in memory
+	hand     uint32       // next row to look at when room is made
+	touched  bool         // the current key's row was used already
+	pinned   int          // loops during which no row may be evicted
+
+	current []byte // the current key, encoded; empty: not yet
+	buf     []byte // a key that is being asked for or written
+	value   []byte // a value that is being read or written
+	row     []byte // key of a row that is being evicted or swept
+}
+
+// heat tells rows that are used again and again from those that are used once, and what a snapshot has of them.
+type heat uint8
+
+const (
+	unused heat = iota
+	cold
+	hot
+
+	warmth heat = 3
+	// captured is as in rowCache.captured if the latest snapshot has what the disk does not know of the row, or need not have it.
+	captured heat = 4
+	// logged says that a snapshot has written that, and that the row was not used since.
+	logged heat = 8
+	// settled says that two have: the disk is to learn it before the next one.
+	settled heat = 16
+)
+
+// diskColumn is a state of a rowCache.
+type diskColumn interface {
+	mask() uint64
+	// writeBack writes what the disk does not know of a row that has a cell. keep says that it goes elsewhere, so that
+	// the disk does not know it afterwards either.
+	writeBack(row uint32, key []byte, keep bool)
+	// restored says that the disk may have something.
+	restored()
+	// release empties the cell.
+	release(row uint32)
+}
+
+func newRowCache(r *Rows) *rowCache {
+	c := &rowCache{sc: &r.Scope, kv: r.backend.disk, finder: finderOf(r.backend.disk), keys: newRowKeys(r)}
+	// The entry of a table, its slot, and the heat.
+	c.rowSize = int(r.table.valueOffset+reflect.TypeFor[rowState]().Size()) + 16 + 1
+	if b, ok := c.kv.(Budgeted); ok {
+		c.budget = b.CacheBudget()
+	} else {
+		c.budget = NewCacheBudget(defaultCacheBytes)
+	}
+	c.budget.caches++
+	r.backend.onDisk.caches = append(r.backend.onDisk.caches, c)
+	return c
+}
+
+// leave is called before the current key changes, when no pointer to a cell is in use.
+func (c *rowCache) leave() {
+	c.current = c.current[:0]
+	c.touched = false
+	if c.settles != nil && c.pinned == 0 {
+		c.settles.settle(c)
+	}
+	if c.pinned == 0 && c.budget.over(c.bytes, false) {
+		c.makeRoom()
+	}
+}
+
+// charge counts memory that is taken, or given back if bytes is negative.
+func (c *rowCache) charge(bytes int) {
+	c.bytes += bytes
+	c.budget.used += bytes
+}
+
+// take returns the row of the current key. state is who asks.
+func (c *rowCache) take(state string) *rowState {
+	r := c.sc.find(state)
+	switch {
+	case r == nil:
+		r = c.sc.take(state)
+		for int(r.row) >= len(c.heat) {
+			c.heat = append(c.heat, unused)
+		}
+		c.heat[r.row] = cold | c.captured
+		c.rows++
+		c.charge(c.rowSize)
+	case !c.touched:
+		c.before(r.row)
+		c.heat[r.row] = hot | c.captured
+	}
+	c.touched = true
+	return r
+}
+
+// pending tells whether a snapshot has still to write what the disk does not know of a row.
+func (c *rowCache) pending(h heat) bool { return h != unused && h&captured != c.captured }
+
+// before is called before a row is changed or evicted.
+func (c *rowCache) before(row uint32) {
+	if c.pending(c.heat[row]) {
+		c.capture.write(c, row)
+	}
+}
+
+// makeRoom evicts rows that were not used for long, so many that it need not be done again at once.
+func (c *rowCache) makeRoom() {
+	for c.rows > 0 && c.budget.over(c.bytes, true) {
+		if int(c.hand) >= len(c.heat) {
+			c.hand = 0
+		}
+		switch row := c.hand; c.heat[row] & warmth {
+		case hot:
+			c.heat[row]-- // to cold
+		case cold:
+			c.evict(row)
+		default: // unused
+		}
+		c.hand++
+	}
+}
+
+func (c *rowCache) evict(row uint32) {
+	c.before(row)
+	c.writeBack(row, false)
+	c.forget(row)
+}
+
+func (c *rowCache) writeBack(row uint32, keep bool) {
+	present := c.sc.rows.state(row).present
+	c.row = c.keys.appendRow(c.row[:0], row)
+	for _, col := range c.columns {
+		if present&col.mask() != 0 {
+			col.writeBack(row, c.row, keep)
+		}
+	}
+}
+
+// forget gives the memory of a row back.
+func (c *rowCache) forget(row uint32) {
+	present := c.sc.rows.state(row).present
+	for _, col := range c.columns {
+		if present&col.mask() != 0 {
+			col.release(row)
+		}
+	}
+	c.sc.rows.drop(row)
+	c.heat[row] = unused
+	c.rows--
+	c.charge(-c.rowSize)
+}
+
+// flush writes all that the disk does not know.
+func (c *rowCache) flush() {
+	for row, h := range c.heat {
+		if h != unused {
+			c.before(uint32(row))
+			c.writeBack(uint32(row), false)
+		}
+	}
+}
+
+// currentKey returns the current key, encoded.
+func (c *rowCache) currentKey() []byte {
+	if len(c.current) == 0 {
+		c.current = c.keys.appendCurrent(c.current)
+	}
+	return c.current
+}

@@ -1,0 +1,243 @@
+package state
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph/snapshot"
+)
+
+// earlier is a store of which a subtask of this operator had a part.
+type earlier struct {
+	part  *snapshot.Part
+	meta  diskMeta
+	delta int // number of the section, -1: there is none
+	kv    KeyValue
+	own   bool
+}
+
+// adopt implements part.
+func (r *Rows) adopt(was *partLayout, m *mover) (rest partLayout, err error) {
+	r.now = max(r.now, was.Meta.Now)
+	rest = partLayout{Name: was.Name, Meta: was.Meta}
+	rest.Meta.States = nil
+	b := r.backend
+	for i := range was.Meta.States {
+		ok, n := false, 0
+		for k := range b.states {
+			if s := &b.states[k]; s.Key == nil && was.same(i, s, b.key) {
+				if n, err = m.move(i, b.onDisk.numbers[s.Name]); err != nil {
+					return rest, err
+				}
+				ok = true
+			}
+		}
+		if !ok {
+			rest.Meta.States = append(rest.Meta.States, was.Meta.States[i])
+			rest.Numbers, rest.Counts = append(rest.Numbers, was.Numbers[i]), append(rest.Counts, was.Counts[i])
+		} else if t := b.onDisk.timersOf(was.Meta.States[i].Name); t != nil {
+			t.stored += n
+			t.least = t.least[:0]
+		}
+	}
+	return rest, nil
+}
+
+// adopt implements part.
+func (s *Store) adopt(was *partLayout, m *mover) (rest partLayout, err error) {
+	d := s.disk
+	now := s.state()
+	if len(was.Numbers) != 1 || !was.same(0, &now, nil) {
+		return *was, nil
+	}
+	n, err := m.move(0, d.value.number())
+	d.live += n
+	return partLayout{}, err
+}
+
+// mover brings states from an earlier store to the one of a Backend.
+type mover struct {
+	*earlier
+	to     *Backend
+	layout *partLayout
+}
+
+// move brings what a layout has at place i to a number, and counts the entries of a store or the timers. What the
+// store itself has is there already.
+func (m *mover) move(i, number int) (n int, err error) {
+	if m.own {
+		return m.layout.Counts[i], nil
+	}
+	from, to := stateHead(m.meta.Prefix, m.layout.Numbers[i]), stateHead(m.to.prefix, number)
+	buf := slices.Clone(to)
+	var failed error
+	take := func(key, value []byte) bool {
+		buf = append(buf[:len(to)], key[len(from):]...)
+		failed = m.to.disk.Set(buf, value)
+		n++
+		return failed == nil
+	}
+	if m.layout.Meta.States[i].Kind == KindTimers {
+		err = m.kv.Scan(from, after(from), func(key, value []byte) bool {
+			group := -1
+			if at := len(from) + timeLen; len(key) >= at+2 {
+				group = int(binary.BigEndian.Uint16(key[at:]))
+			}
+			return group < m.to.owned.From || group >= m.to.owned.To || take(key, value)
+		})
+		return n, errors.Join(err, failed)
+	}
+	groups := core.KeyGroupRange{From: max(m.to.owned.From, m.part.Groups.From), To: min(m.to.owned.To, m.part.Groups.To)}
+	err = scanGroups(m.kv, from, groups, take)
+	return n, errors.Join(err, failed)
+}
+
+// beginRestore finds the stores that the operator's state was in, and takes one over if that is all.
+func (b *Backend) beginRestore(r *snapshot.Restored) error {
+	var parts []earlier
+	var manifests [][]byte
+	err := r.Find(snapshot.Disk, filesSection, func(p *snapshot.Part, section int) error {
+		if !overlap(p.Groups, b.owned) {
+			return nil
+		}
+		e := earlier{part: p, delta: slices.IndexFunc(p.Sections, func(s snapshot.Section) bool {
+			return s.Kind == snapshot.Disk && s.Name == deltaSection
+		})}
+		if err := e.meta.parse(p.Sections[section].Meta); err != nil {
+			return err
+		}
+		var manifest []byte
+		if err := p.Read(section, p.Groups, func(_ int, payload []byte) error {
+			manifest = append(manifest, payload...)
+			return nil
+		}); err != nil {
+			return err
+		}
+		parts, manifests = append(parts, e), append(manifests, manifest)
+		return nil
+	})
+	if err != nil || len(parts) == 0 {
+		return err
+	}
+	s := storedOf(b.disk)
+	if s == nil {
+		return errors.New("the checkpoint has files of the state backend pebble: restore it with that, or take a savepoint in canonical form with it, which every backend reads")
+	}
+	alone := len(parts) == 1 && parts[0].part.Groups == b.owned
+	for i := range parts {
+		e := &parts[i]
+		if e.kv, e.own, err = s.Earlier(manifests[i], e.meta.Prefix, alone); err != nil {
+			return err
+		}
+		if !e.own {
+			continue
+		}
+		b.prefix = e.meta.Prefix
+		b.onDisk.used = map[int]bool{}
+		for _, l := range e.meta.Parts {
+			for _, n := range l.Numbers {
+				b.onDisk.used[n] = true
+			}
+		}
+	}
+	b.onDisk.earlier = parts
+	return nil
+}
+
+// loadEarlier fills the registered states with what the stores have that beginRestore found.
+func (b *Backend) loadEarlier(allowNonRestored bool) error {
+	for i := range b.onDisk.earlier {
+		if err := b.loadStore(&b.onDisk.earlier[i], allowNonRestored); err != nil {
+			return err
+		}
+	}
+	b.onDisk.earlier = nil
+	b.onDisk.used = map[int]bool{}
+	for _, n := range b.onDisk.numbers {
+		b.onDisk.used[n] = true
+	}
+	return nil
+}
+
+func (b *Backend) loadStore(e *earlier, allowNonRestored bool) error {
+	if e.delta >= 0 {
+		if err := e.part.Read(e.delta, e.part.Groups, func(_ int, payload []byte) error { return applyOps(e.kv, payload) }); err != nil {
+			return err
+		}
+	}
+	for _, c := range b.onDisk.caches {
+		for _, col := range c.columns {
+			col.restored()
+		}
+	}
+	for i := range e.meta.Parts {
+		if err := b.loadPart(e, &e.meta.Parts[i], allowNonRestored); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Backend) loadPart(e *earlier, l *partLayout, allowNonRestored bool) error {
+	rest := *l
+	var to part
+	for _, p := range b.parts {
+		if name, _ := p.section(); name == l.Name {
+			to = p
+		}
+	}
+	var err error
+	switch to {
+	case nil:
+		if !allowNonRestored && len(l.Meta.States) > 0 {
+			return unknownState(l.Meta.States[0].Name)
+		}
+	default:
+		if rest, err = to.adopt(l, &mover{e, b, l}); err != nil {
+			return err
+		}
+		load := b.declared(rest, allowNonRestored)
+		if len(load.Meta.States) == 0 {
+			break
+		}
+		from := snapshot.Part{
+			Subtask: e.part.Subtask, Groups: e.part.Groups,
+			Sections: []snapshot.Section{{Kind: snapshot.Keyed, Name: l.Name}},
+			Read: func(_ int, groups core.KeyGroupRange, each func(group int, payload []byte) error) error {
+				groups = core.KeyGroupRange{From: max(groups.From, e.part.Groups.From), To: min(groups.To, e.part.Groups.To)}
+				return load.read(e.kv, e.meta.Prefix, groups, to.keyType(), each)
+			},
+		}
+		if err := to.load(&from, 0, &load.Meta, allowNonRestored); err != nil {
+			return err
+		}
+	}
+	if !e.own {
+		return nil
+	}
+	for _, n := range rest.Numbers { // what was read, or is not wanted
+		head := stateHead(e.meta.Prefix, n)
+		if err := b.disk.DeleteRange(head, after(head)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// declared leaves out the states of rows that are not declared any more and may be dropped.
+func (b *Backend) declared(l partLayout, allowNonRestored bool) partLayout {
+	if !allowNonRestored || l.Name != rowsSection {
+		return l
+	}
+	own := partLayout{Name: l.Name, Meta: l.Meta}
+	own.Meta.States = nil
+	for i := range l.Meta.States {
+		if slices.ContainsFunc(b.states, func(s State) bool { return s.Name == l.Meta.States[i].Name }) {
+			own.Meta.States = append(own.Meta.States, l.Meta.States[i])
+			own.Numbers, own.Counts = append(own.Numbers, l.Numbers[i]), append(own.Counts, l.Counts[i])
+		}
+	}
+	return own
+}
