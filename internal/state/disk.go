@@ -8,9 +8,10 @@ import "reflect"
 // Each set of rows and each store is a cache. One may use what the others leave; when all is used, those give way that
 // have more than their equal share, each when it is used next.
 type CacheBudget struct {
-	bytes  int
-	used   int
-	caches int
+	bytes     int
+	used      int
+	caches    int
+	residents [maxResidents]resident
 }
 
 // NewCacheBudget returns a budget of so many bytes.
@@ -53,16 +54,17 @@ type rowCache struct {
 	columns []diskColumn
 	rowSize int // bytes of a row without what its cells point to
 
-	heat     []heat       // by row
-	captured heat         // each snapshot turns it over, and so makes all rows pending
-	capture  *diskCapture // nil unless a row may be pending
-	settles  *diskCapture // nil unless a row may be settled
-	next     int          // row that it looks at next
-	rows     int          // in memory
-	bytes    int          // of the rows in memory
-	hand     uint32       // next row to look at when room is made
-	touched  bool         // the current key's row was used already
-	pinned   int          // loops during which no row may be evicted
+	heat      []heat       // by row
+	captured  heat         // each snapshot turns it over, and so makes all rows pending
+	capture   *diskCapture // nil unless a row may be pending
+	settles   *diskCapture // nil unless a row may be settled
+	next      int          // row that it looks at next
+	rows      int          // in memory
+	residents int          // rows; see resident
+	bytes     int          // of the rows in memory
+	hand      uint32       // next row to look at when room is made
+	touched   bool         // the current key's row was used already
+	pinned    int          // loops during which no row may be evicted
 
 	current []byte // the current key, encoded; empty: not yet
 	buf     []byte // a key that is being asked for or written
@@ -163,7 +165,7 @@ func (c *rowCache) before(row uint32) {
 
 // makeRoom evicts rows that were not used for long, so many that it need not be done again at once.
 func (c *rowCache) makeRoom() {
-	for c.rows > 0 && c.budget.over(c.bytes, true) {
+	for c.rows > c.residents && c.budget.over(c.bytes, true) {
 		if int(c.hand) >= len(c.heat) {
 			c.hand = 0
 		}
@@ -171,7 +173,9 @@ func (c *rowCache) makeRoom() {
 		case hot:
 			c.heat[row]-- // to cold
 		case cold:
-			c.evict(row)
+			if c.resident(row) == nil {
+				c.evict(row)
+			}
 		default: // unused
 		}
 		c.hand++
@@ -202,6 +206,7 @@ func (c *rowCache) forget(row uint32) {
 			col.release(row)
 		}
 	}
+	c.resident(row).vacate()
 	c.sc.rows.drop(row)
 	c.heat[row] = unused
 	c.rows--

@@ -114,7 +114,7 @@ func (d *diskMap) find(c *mapCell, k rawmem.Pointer) *valueCell {
 	if e != nil || c.all {
 		return e
 	}
-	if len(c.entries) >= maxMapEntries {
+	if d.full(c) {
 		d.shed(c)
 	}
 	scratch := d.cache.value[:0]
@@ -131,6 +131,7 @@ func (d *diskMap) find(c *mapCell, k rawmem.Pointer) *valueCell {
 	}
 	_, err := d.decode(value, d.valueOf(e))
 	d.fault(err)
+	d.cache.loaded(len(value))
 	e.flags = isThere | isStored
 	return e
 }
@@ -149,6 +150,13 @@ func (d *diskMap) remember(c *mapCell, encoded []byte, e *valueCell) {
 	}
 	c.entries[string(encoded)] = e
 	d.weigh(c)
+}
+
+// full reports whether the map of the current key must shed its entries before it takes another. Eviction does not
+// limit a resident row, so its weight does.
+func (d *diskMap) full(c *mapCell) bool {
+	return len(c.entries) >= maxMapEntries ||
+		len(c.entries) >= maxResidents && c.weight > d.cache.budget.bytes && d.cache.resident(d.scope.cur.row) != nil
 }
 
 // shed writes the entries in memory and forgets them.
@@ -170,7 +178,7 @@ func (d *diskMap) Ref(k rawmem.Pointer) (v any, isNew bool) {
 	c := d.load()
 	e := d.find(c, k)
 	if e == nil {
-		if len(c.entries) >= maxMapEntries {
+		if d.full(c) {
 			d.shed(c)
 		}
 		e = d.insert(c, k)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"math"
 	"reflect"
 
 	"github.com/flink-go/flink-go/internal/rawmem"
@@ -73,7 +74,10 @@ func (d *diskValue) load() *valueCell {
 	d.fault(err)
 	c.at = at
 	c.flags = isThere | isStored
-	d.weigh(c)
+	if d.HasPointers() {
+		d.weigh(c, len(value))
+		d.cache.loaded(len(value))
+	}
 	return c
 }
 
@@ -91,8 +95,8 @@ func (d *diskValue) blind() *valueCell {
 }
 
 // weigh counts what the value points to.
-func (d *diskValue) weigh(c *valueCell) {
-	weight := int32(d.weight())
+func (d *diskValue) weigh(c *valueCell, bytes int) {
+	weight := int32(min(bytes, math.MaxInt32))
 	d.cache.charge(int(weight - c.weight))
 	c.weight = weight
 }
@@ -109,7 +113,7 @@ func (d *diskValue) Ref() (v any, isNew bool) {
 	isNew = c.flags&isThere == 0
 	c.flags |= isThere | isDirty
 	if isNew {
-		d.weigh(c)
+		d.weigh(c, d.weight())
 	}
 	return d.layout.Box(d.value(c)), isNew
 }
@@ -118,7 +122,7 @@ func (d *diskValue) Set(v rawmem.Pointer) {
 	c := d.blind()
 	d.store(d.value(c), v)
 	c.flags |= isThere | isDirty
-	d.weigh(c)
+	d.weigh(c, d.weight())
 }
 
 func (d *diskValue) Clear() { d.drop(d.blind()) }
