@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"sync/atomic"
 
 	"github.com/flink-go/flink-go/graph/keyed"
@@ -28,25 +29,38 @@ type Option interface{ apply(*options) }
 
 type options struct{ ttl *ttl }
 
-// handle is what all descriptors share.
+// handle is what the descriptors of keyed state share. It has only the methods of Descriptor, because a program
+// compiles each method again for every type that embeds it.
 type handle struct {
 	name string
 	ttl  *ttl  // nil: values live until they are cleared
 	err  error // what is wrong with the arguments, reported by Bind
 	// hint is where the state was found last in a scope. Subtasks share the handle, and nearly always agree.
 	hint atomic.Int32
+	shape
 }
 
-func (h *handle) init(name string, opts []Option) {
+// shape is the kind and the types of a state.
+type shape struct {
+	kind         keyed.Kind
+	value, timed reflect.Type // V and timed[V]
+	key          reflect.Type // of a Map
+	input        reflect.Type // of Reducing and Aggregating
+}
+
+func shapeOf[V any](kind keyed.Kind) shape {
+	return shape{kind: kind, value: reflect.TypeFor[V](), timed: reflect.TypeFor[timed[V]]()}
+}
+
+var errNoName = errors.New("a state has no name: give it one that is unique within its operator")
+
+func initHandle(h *handle, name string, s shape, opts []Option) {
 	var o options
 	for _, opt := range opts {
 		opt.apply(&o)
 	}
-	h.name, h.ttl = name, o.ttl
-	switch {
-	case name == "":
-		h.err = errors.New("a state has no name: give it one that is unique within its operator")
-	case h.ttl != nil && h.ttl.life <= 0:
+	h.name, h.shape, h.ttl = name, s, o.ttl
+	if h.ttl != nil && h.ttl.life <= 0 {
 		h.err = fmt.Errorf("state %q: time to live %v: it must be at least 1ms", name, h.ttl.given)
 	}
 }
@@ -56,30 +70,18 @@ func (h *handle) Name() string { return h.name }
 
 func (h *handle) sealed() {}
 
-// attach makes bound findable in the scope.
-func (h *handle) attach(sc *keyed.Scope, bound any) { h.hint.Store(int32(sc.Attach(bound))) }
-
-// missing is the fault of a handle that is used where it was not bound.
-func (h *handle) missing(sc *keyed.Scope) error {
-	if sc == nil {
-		return fmt.Errorf("state %q: the stream has no key: state belongs to a key, so use KeyBy first", h.name)
+// Bind makes the state in a subtask; the runtime calls it.
+func (h *handle) Bind(sc *keyed.Scope) error {
+	if h.name == "" {
+		return errNoName
 	}
-	return fmt.Errorf("state %q is not declared: list it in what the State method of the processor returns", h.name)
-}
-
-// search finds what is bound to owner, wherever it is in the scope.
-func search[B interface {
-	comparable
-	boundTo() *handle
-}](h *handle, sc *keyed.Scope) B {
-	for i := 0; ; i++ {
-		bound := sc.Attached(i)
-		if bound == nil {
-			panic(h.missing(sc))
-		}
-		if b, ok := bound.(B); ok && b.boundTo() == h {
-			h.hint.Store(int32(i))
-			return b
-		}
+	if h.err != nil {
+		return h.err
 	}
+	b, err := newBinding(h, sc)
+	if err != nil {
+		return err
+	}
+	h.hint.Store(int32(sc.Attach(b)))
+	return nil
 }

@@ -16,5 +16,8 @@
 // describes is found in the context of the call, which also says for which key. A handle that State does not list,
 // and access outside the context of a key, panic with an error that says so and fails the attempt.
 //
+// State holds values: writes store a deep copy and reads return one, so changing a result of Get does not change the
+// state. Types made of numbers, strings and times need no deep copy. Ref and Broadcast.Peek give access without a copy.
+//
 // Only the goroutine of the subtask may use a context. Read descriptor.go first.
 package state

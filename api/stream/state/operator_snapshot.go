@@ -11,6 +11,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	backend "github.com/flink-go/flink-go/internal/state"
 )
 
 // sectionPrefix begins the names of sections of operator state, so that they meet none of the runtime's own.
@@ -277,57 +278,11 @@ func (s *operatorState) takePiece(r *restoredPiece) error {
 
 var errLongElement = errors.New("it is longer than its type")
 
-func (b *boundOperatorList[V]) encode(block func([]byte)) {
-	var buf []byte
-	for i := range b.values {
-		buf = b.codec.Append(buf[:0], &b.values[i])
-		block(buf)
+// readWhole decodes a value that takes all of src.
+func readWhole(r *backend.Reader, src []byte) (any, error) {
+	v, n, err := r.Read(src)
+	if err == nil && n != len(src) {
+		err = errLongElement
 	}
-}
-
-func (b *boundOperatorList[V]) decoder(was *operatorMeta) (func([]byte) error, error) {
-	values, err := codec.ReaderFor[V](was.Value)
-	if err != nil {
-		return nil, fmt.Errorf("element: %w", err)
-	}
-	return func(payload []byte) error {
-		var v V
-		n, err := values.Decode(payload, &v)
-		if err == nil && n != len(payload) {
-			err = errLongElement
-		}
-		b.values = append(b.values, v)
-		return err
-	}, nil
-}
-
-func (b *boundBroadcast[K, V]) encode(block func([]byte)) {
-	var buf []byte
-	for k, v := range b.table.All() {
-		buf = b.values.Append(b.keys.Append(buf[:0], k), v)
-		block(buf)
-	}
-}
-
-func (b *boundBroadcast[K, V]) decoder(was *operatorMeta) (func([]byte) error, error) {
-	keys, err := codec.KeyReaderFor[K](was.Key)
-	if err != nil {
-		return nil, fmt.Errorf("key: %w", err)
-	}
-	values, err := codec.ReaderFor[V](was.Value)
-	if err != nil {
-		return nil, fmt.Errorf("value: %w", err)
-	}
-	return func(payload []byte) error {
-		n, err := keys.Decode(payload, &b.k)
-		if err != nil {
-			return fmt.Errorf("key: %w", err)
-		}
-		v, _ := b.table.Ref(&b.k, b.hash(&b.k))
-		m, err := values.Decode(payload[n:], v)
-		if err == nil && n+m != len(payload) {
-			err = errLongElement
-		}
-		return err
-	}, nil
+	return v, err
 }

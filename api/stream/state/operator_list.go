@@ -1,0 +1,116 @@
+package state
+
+import (
+	"fmt"
+	"iter"
+	"reflect"
+
+	backend "github.com/flink-go/flink-go/internal/state"
+)
+
+// OperatorList is a list of V that a subtask of an operator keeps, not a key: what a source has read, what a sink has
+// not yet written. It needs no declaration: it is there from its first use, restored elements included, which Open can
+// see. List it in State to have its faults found when the program is built.
+type OperatorList[V any] struct {
+	operatorHandle
+	redistribution Redistribution
+}
+
+// NewOperatorList returns the handle of a list whose elements are dealt out to the subtasks when a savepoint is
+// restored with another parallelism.
+func NewOperatorList[V any](name string) *OperatorList[V] {
+	return &OperatorList[V]{operatorHandle{name}, Split}
+}
+
+// NewUnionList returns the handle of a list of which every subtask is given all elements when it is restored. Each then has
+// to Set its own part before the next checkpoint: what it leaves in the list it writes again, and so do all others.
+func NewUnionList[V any](name string) *OperatorList[V] {
+	return &OperatorList[V]{operatorHandle{name}, Union}
+}
+
+// BindOperator implements OperatorDescriptor.
+func (l *OperatorList[V]) BindOperator(o *Operator) error {
+	return o.bindList(&l.operatorHandle, l.redistribution, new([]V))
+}
+
+func (l *OperatorList[V]) in(ctx OperatorContext) (*boundList, *[]V) {
+	b := ctx.OperatorState().use(&l.operatorHandle, l).(*boundList)
+	return b, b.values.(*[]V)
+}
+
+// Add appends a deep copy of v.
+func (l *OperatorList[V]) Add(ctx OperatorContext, v V) {
+	b, values := l.in(ctx)
+	*values = append(*values, v)
+	b.elem.Own(&(*values)[len(*values)-1])
+}
+
+// Set replaces the elements by deep copies of vs.
+func (l *OperatorList[V]) Set(ctx OperatorContext, vs []V) {
+	b, values := l.in(ctx)
+	*values = append([]V(nil), vs...)
+	for i := range vs {
+		b.elem.Own(&(*values)[i])
+	}
+}
+
+// All ranges over deep copies of the elements, in order. The loop must not change the list.
+func (l *OperatorList[V]) All(ctx OperatorContext) iter.Seq[V] {
+	b, current := l.in(ctx)
+	values := *current
+	return func(yield func(V) bool) {
+		for i := range values {
+			if !yield(*copyOut(b.elem, b.scratch, &values[i]).(*V)) {
+				return
+			}
+		}
+	}
+}
+
+// Len returns the number of elements.
+func (l *OperatorList[V]) Len(ctx OperatorContext) int {
+	_, values := l.in(ctx)
+	return len(*values)
+}
+
+// Clear removes all elements.
+func (l *OperatorList[V]) Clear(ctx OperatorContext) { l.Set(ctx, nil) }
+
+// boundList is an OperatorList in a subtask.
+type boundList struct {
+	elem    *backend.Type
+	values  any // *[]V
+	scratch any // *V
+}
+
+func (o *Operator) bindList(h *operatorHandle, r Redistribution, values any) error {
+	elem, err := backend.ValueTypeOf(reflect.TypeOf(values).Elem().Elem())
+	if err != nil {
+		return fmt.Errorf("state %q: element: %w", h.name, err)
+	}
+	return o.add(h, r, nil, elem.Schema(), &boundList{elem, values, elem.New()})
+}
+
+func (b *boundList) encode(block func([]byte)) {
+	var buf []byte
+	values := reflect.ValueOf(b.values).Elem()
+	for i := range values.Len() {
+		buf = b.elem.Append(buf[:0], values.Index(i).Addr().Interface())
+		block(buf)
+	}
+}
+
+func (b *boundList) decoder(was *operatorMeta) (func([]byte) error, error) {
+	elements, err := b.elem.Reader(was.Value)
+	if err != nil {
+		return nil, fmt.Errorf("element: %w", err)
+	}
+	values := reflect.ValueOf(b.values).Elem()
+	return func(payload []byte) error {
+		v, err := readWhole(elements, payload)
+		if err == nil {
+			values.Set(reflect.Append(values, reflect.ValueOf(v).Elem()))
+		}
+		return err
+	}, nil
+}
