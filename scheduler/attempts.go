@@ -46,3 +46,14 @@ func (x *ExecutionGraph) Steady() bool {
 	}
 	return true
 }
+
+// StartFailed reports whether a subtask failed while it restored its state or opened its operators, and has not run
+// since.
+func (x *ExecutionGraph) StartFailed() bool {
+	for i := range x.tasks {
+		if x.tasks[i].startFailed {
+			return true
+		}
+	}
+	return false
+}

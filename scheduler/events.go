@@ -309,6 +309,7 @@ func (x *ExecutionGraph) update(from core.ResourceID, u *TaskUpdate) *task {
 	case core.ExecutionInitializing, core.ExecutionRunning:
 		if !canceling && u.State > e.state { // a state that it had before is late
 			if u.State == core.ExecutionRunning {
+				t.startFailed = false
 				x.started(t.region)
 			}
 			e.enter(u.State, x.now)
@@ -330,6 +331,7 @@ func (x *ExecutionGraph) update(from core.ResourceID, u *TaskUpdate) *task {
 		if canceling && (x.stopping > 0 || x.state.status() == core.JobFailing) {
 			x.explain(t, u.Cause)
 		}
+		t.startFailed = t.startFailed || !canceling && e.state != core.ExecutionRunning
 		x.loss = x.loss || u.Cause.Kind == core.Lost.String()
 		x.fail(t, u.Cause)
 	default: // CREATED, SCHEDULED, DEPLOYING and CANCELING say nothing new

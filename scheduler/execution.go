@@ -20,6 +20,8 @@ type task struct {
 	slot    *sharedSlot
 	now     execution         // the current attempt
 	prior   []ArchivedAttempt // oldest first, at most maxPrior
+
+	startFailed bool // see ExecutionGraph.StartFailed
 }
 
 // execution is one attempt to run a subtask.

@@ -61,3 +61,10 @@ type Files interface {
 	// Delete removes a file; that there is none is no error.
 	Delete(ctx context.Context, path string) error
 }
+
+// ListableFiles is a Files that can list its content, so that a Stored notices lost files before it refers to them.
+type ListableFiles interface {
+	Files
+	// Sizes returns the length of each file by its File.Path.
+	Sizes(ctx context.Context) (map[string]int64, error)
+}

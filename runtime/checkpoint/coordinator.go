@@ -80,6 +80,8 @@ type Coordinator struct {
 	again  bool      // one was given up and begins again
 	full   bool      // the next one shares no file with earlier ones: those are not the job's
 
+	restoreFailed bool
+
 	now time.Time
 	out []Effect
 }
@@ -247,6 +249,10 @@ func (c *Coordinator) halt(cause error) {
 	c.refuseQueue(cause)
 }
 
+// RestoreFailed makes Ended keep the checkpoints of a failed or canceled job, whatever its retention. The cause may be
+// repairable, and they are the only copy of the job's state.
+func (c *Coordinator) RestoreFailed() { c.restoreFailed = true }
+
 // Ended says that the job has ended, and deletes what it does not keep.
 func (c *Coordinator) Ended(now time.Time, status core.JobStatus) []Effect {
 	c.begin(now)
@@ -263,7 +269,7 @@ func (c *Coordinator) Ended(now time.Time, status core.JobStatus) []Effect {
 	for _, id := range c.order { // something may have come since
 		c.emit(Discard{c.aborted[id]})
 	}
-	if !c.cfg.Settings.Retention.Keeps(status) {
+	if !c.cfg.Settings.Retention.Keeps(status) && !c.restoreFailed {
 		for _, own := range c.store.own {
 			c.discard(own)
 		}

@@ -48,6 +48,14 @@ func (c *checkpoints) discard(folder string) {
 	}})
 }
 
+// restoreFailed keeps the checkpoints of a job that ends because it could not be restored.
+func (c *checkpoints) restoreFailed() {
+	if latest := c.core.Latest(); latest != nil {
+		c.core.RestoreFailed()
+		c.m.log.Warn("the checkpoint is retained because the job could not be restored from it", "folder", latest.Folder)
+	}
+}
+
 // ended decides what of the checkpoints of an ended job stays; then is called when the rest is gone, or could not be
 // deleted in time.
 func (c *checkpoints) ended(status core.JobStatus, then func()) {
@@ -58,6 +66,9 @@ func (c *checkpoints) ended(status core.JobStatus, then func()) {
 	if suspended {
 		effects = c.core.Halt(time.Now(), errors.New("the job goes on elsewhere"))
 	} else {
+		if status != core.JobFinished && c.m.exec.StartFailed() {
+			c.restoreFailed()
+		}
 		effects = c.core.Ended(time.Now(), status)
 	}
 	if c.m.cfg.Journal != nil && !suspended {

@@ -391,7 +391,7 @@ func CleanUp(ctx context.Context, of Config, end core.JobStatus) error {
 	for _, p := range stored.GetCompleted() {
 		switch {
 		case p.GetForeign():
-		case c.settings.Retention.Keeps(end):
+		case c.settings.Retention.Keeps(end), end == core.JobFailed: // it may have failed to restore
 			kept = append(kept, p.GetCheckpoint())
 		default:
 			errs = append(errs, c.deleteElsewhere(ctx, p.GetFolder()), c.remove(ctx, p.GetFolder()))

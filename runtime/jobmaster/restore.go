@@ -121,6 +121,9 @@ func (c *checkpoints) start(begin func()) {
 		}
 		if err != nil {
 			m.log.Error("the job cannot start", keyCause, err)
+			if !c.quits.Load() {
+				c.restoreFailed()
+			}
 			m.apply(m.exec.Fail(now, m.failure(core.E("start job", core.Invalid, m.cfg.Job.ID.String(), err))))
 			return
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/graph/keyed"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/state"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/checkpoint/statefile"
@@ -246,12 +247,27 @@ func (s *sharedFiles) Open(ctx context.Context, path string) (io.ReadCloser, err
 	if err != nil {
 		return nil, err
 	}
-	return newContent(r), nil
+	return storage.Sequential(r), nil
 }
 
 // Delete implements keyed.Files.
 func (s *sharedFiles) Delete(ctx context.Context, path string) error {
 	return s.folder.Delete(ctx, path[len(s.prefix):])
+}
+
+var _ state.ListableFiles = (*sharedFiles)(nil)
+
+// Sizes implements state.ListableFiles.
+func (s *sharedFiles) Sizes(ctx context.Context) (map[string]int64, error) {
+	entries, err := s.folder.List(ctx)
+	if err != nil && core.KindOf(err) != core.NotFound {
+		return nil, err
+	}
+	sizes := make(map[string]int64, len(entries))
+	for _, e := range entries {
+		sizes[s.prefix+e.Name] = e.Size
+	}
+	return sizes, nil
 }
 
 // restoredFiles are the files of a checkpoint that a task begins with.
@@ -268,24 +284,13 @@ func (r restoredFiles) Open(ctx context.Context, path string) (io.ReadCloser, er
 	if err != nil {
 		return nil, err
 	}
-	return newContent(in), nil
+	return storage.Sequential(in), nil
 }
 
 // Delete implements keyed.Files.
 func (r restoredFiles) Delete(context.Context, string) error { return errComplete }
 
 var errComplete = errors.New("the checkpoint is complete: nothing in it is changed")
-
-// content reads a file from its beginning.
-type content struct {
-	*io.SectionReader
-	file storage.Reader
-}
-
-func newContent(r storage.Reader) content { return content{io.NewSectionReader(r, 0, r.Size()), r} }
-
-// Close implements io.Closer.
-func (c content) Close() error { return c.file.Close() }
 
 // Checkpoint implements subtask.
 func (t *runningTask) Checkpoint(in *pb.CheckpointTasksRequest) {

@@ -16,7 +16,7 @@ import (
 
 const (
 	// maxRead is how much is read at a time, unless a block is longer.
-	maxRead = 1 << 20
+	maxRead = 4 << 20
 	// maxGap is how much is read in vain to save a request.
 	maxGap = 32 << 10
 	// tail is read from the end of a file at first: the footer and most indexes.
@@ -165,7 +165,7 @@ func (s *Source) verifyShared(ctx context.Context, f *pb.StateFile) (err error) 
 		return damaged(fmt.Errorf("it has %d bytes, not %d", in.Size(), f.GetLength()))
 	}
 	sum := storage.NewChecksum()
-	n, err := io.Copy(sum, io.NewSectionReader(in, 0, in.Size()))
+	n, err := io.Copy(sum, storage.Sequential(in))
 	if err != nil {
 		return core.E("verify shared file", core.Unavailable, f.GetPath(), fmt.Errorf("offset %d: %w", n, err))
 	}

@@ -393,6 +393,9 @@ func (u *upload) link() error {
 
 // upload brings the files to the storage of checkpoints.
 func (u *upload) upload(ctx context.Context) error {
+	if err := u.forgetLost(ctx); err != nil {
+		return u.failed(err)
+	}
 	entries, err := os.ReadDir(u.dir)
 	if err != nil {
 		return u.failed(err)
