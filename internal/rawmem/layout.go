@@ -11,6 +11,7 @@ const wordSize = unsafe.Sizeof(uintptr(0))
 type Layout struct {
 	size     uintptr
 	word     bool // see IsWord
+	text     bool // see IsString
 	id       TypeID
 	pointers []uintptr // offsets of the pointers in a T
 	parts    []comparedPart
@@ -31,6 +32,7 @@ func LayoutOf(t reflect.Type) Layout {
 		l.parts = comparedParts(nil, t, 0)
 	}
 	l.word = l.size == 8 && l.pointers == nil && len(l.parts) == 1 && l.parts[0] == comparedPart{size: 8}
+	l.text = t.Kind() == reflect.String
 	return l
 }
 
@@ -65,6 +67,9 @@ func (l *Layout) HasPointers() bool { return l.pointers != nil }
 
 // IsWord reports whether a T can be copied and compared as a uint64.
 func (l *Layout) IsWord() bool { return l.word }
+
+// IsString reports whether T is a string type.
+func (l *Layout) IsString() bool { return l.text }
 
 // Unbox returns the address that v holds. It panics unless v is a *T.
 func (l *Layout) Unbox(v any) Pointer { return l.id.Address(v) }

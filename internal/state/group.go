@@ -29,7 +29,16 @@ func (g *group) find(key *rawmem.Layout, k rawmem.Pointer, low uint32) (number u
 	for i := low & mask; g.slots[i] != 0; i = (i + 1) & mask {
 		if s := g.slots[i]; uint32(s>>32) == low {
 			e := g.at(uint32(s) - 1)
-			if key.IsWord() && *(*uint64)(e) == *(*uint64)(k) || key.Equal(e, k) {
+			var equal bool
+			switch { // the most common keys save a call
+			case key.IsWord():
+				equal = *(*uint64)(e) == *(*uint64)(k)
+			case key.IsString():
+				equal = *(*string)(e) == *(*string)(k)
+			default:
+				equal = key.Equal(e, k)
+			}
+			if equal {
 				return uint32(s) - 1, e
 			}
 		}

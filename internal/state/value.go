@@ -54,6 +54,9 @@ func (v *Value) Ref() (value any, isNew bool) {
 	if v.disk != nil {
 		return v.disk.Ref()
 	}
+	if r := v.scope.find(v.name); r != nil && r.present&v.bit != 0 && v.scope.watch == nil {
+		return v.elem.Box(v.at(r.row)), false // the usual case of ref, without its calls
+	}
 	_, e, isNew := v.ref()
 	return v.elem.Box(e), isNew
 }
