@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/flink-go/flink-go/internal/clip"
 )
 
 // column is a field of a struct as a column of a CSV file.
@@ -134,5 +136,5 @@ func cellError(name, cell string, t reflect.Type, err error) error {
 	if n, ok := errors.AsType[*strconv.NumError](err); ok {
 		err = n.Err
 	}
-	return fmt.Errorf("column %q: %s as %s: %w", name, clip(cell), t, err)
+	return fmt.Errorf("column %q: %q as %s: %w", name, clip.Text(cell, 60), t, err)
 }

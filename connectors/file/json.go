@@ -1,38 +1,29 @@
 package file
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
-	"unsafe"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/formats/json"
+	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/internal/rawmem"
 )
 
-// JSON reads JSON lines: one value per line, decoded by encoding/json. Empty lines are left out. Paths are as for
+// JSON reads JSON lines: one value per line, decoded as by encoding/json. Empty lines are left out. Paths are as for
 // Lines.
 func JSON[T any](path string, opts ...Option) stream.Source[T] {
 	c := newConfig(path, opts)
 	c.checkUTF8 = true
-	return newSource(c, "JSON", func(line string, v *T) error {
-		if strings.TrimSpace(line) == "" {
-			return errNoRecord
-		}
-		var zero T // nothing of the record before may show through
-		*v = zero
-		// encoding/json does not write to its input.
-		if err := json.Unmarshal(unsafe.Slice(unsafe.StringData(line), len(line)), v); err != nil {
-			return errBadRecord{fmt.Errorf("line %s: %w", clip(line), err)}
-		}
-		return nil
-	})
+	return newSource(c, "JSON", func(line string, v *T) error { return decodeJSONLine(line, v) })
 }
 
-// clip quotes the start of a line for an error.
-func clip(line string) string {
-	const most = 60
-	if len(line) > most {
-		return fmt.Sprintf("%q...", strings.ToValidUTF8(line[:most], ""))
+func decodeJSONLine(line string, v any) error {
+	if strings.TrimSpace(line) == "" {
+		return errNoRecord
 	}
-	return fmt.Sprintf("%q", line)
+	if err := json.Decode(rawmem.Bytes(line), v); err != nil {
+		return errBadRecord{fmt.Errorf("line %q: %w", clip.Text(line, 60), err)}
+	}
+	return nil
 }

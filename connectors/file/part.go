@@ -17,6 +17,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/api/stream/state"
+	"github.com/flink-go/flink-go/internal/fsync"
 )
 
 const (
@@ -337,7 +338,7 @@ func (f *fullPart) durable() error {
 		err = os.Rename(f.path, filepath.Join(f.Dir, f.File))
 	}
 	if err == nil {
-		err = syncDir(f.Dir)
+		err = fsync.Dir(f.Dir)
 	}
 	if err != nil {
 		f.err = fmt.Errorf("complete part file: %w", err)
@@ -376,7 +377,7 @@ func (p *pendingPart) publish() error {
 		if _, err := os.Lstat(p.final(p.Number)); errors.Is(err, fs.ErrNotExist) {
 			return errLost
 		}
-		return syncDir(p.Dir)
+		return fsync.Dir(p.Dir)
 	case err != nil:
 		return fmt.Errorf("finish part file: %w", err)
 	case !info.Mode().IsRegular() || info.Size() != p.Size:
@@ -389,7 +390,7 @@ func (p *pendingPart) publish() error {
 		case err != nil && !errors.Is(err, fs.ErrNotExist): // else another attempt was faster
 			return fmt.Errorf("finish part file: %w", err)
 		}
-		return syncDir(p.Dir)
+		return fsync.Dir(p.Dir)
 	}
 }
 
@@ -424,18 +425,6 @@ func publish(from, to string, info fs.FileInfo) error {
 		return fs.ErrExist // it was there a moment ago
 	}
 	return os.Rename(from, to)
-}
-
-// syncDir makes the names in dir durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("complete part file: %w", err)
-	}
-	if err := errors.Join(d.Sync(), d.Close()); err != nil {
-		return fmt.Errorf("complete part file: %w", err)
-	}
-	return nil
 }
 
 // stop forgets the file in progress.

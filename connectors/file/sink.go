@@ -2,13 +2,13 @@ package file
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"strings"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/formats/json"
 )
 
 // DefaultRollSize is the size at which a part file is finished unless set otherwise.
@@ -78,15 +78,10 @@ func WriteFunc[T any](dir string, appendRecord func(dst []byte, v *T) []byte, op
 // WriteJSON writes records as JSON lines. Files are as for WriteLines.
 func WriteJSON[T any](dir string, opts ...SinkOption) stream.Sink[T] {
 	return newSink(dir, ".jsonl", opts, func() (format[T], error) {
-		var buf bytes.Buffer
-		enc := json.NewEncoder(&buf)
-		enc.SetEscapeHTML(false)
+		encoder := json.NewEncoder()
 		return format[T]{append: func(dst []byte, v *T) ([]byte, error) {
-			buf.Reset()
-			if err := enc.Encode(v); err != nil {
-				return dst, err
-			}
-			return append(dst, buf.Bytes()...), nil
+			dst, err := encoder.Append(dst, v)
+			return append(dst, '\n'), err
 		}}, nil
 	})
 }

@@ -1,0 +1,81 @@
+package main
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+)
+
+const (
+	files      = 2
+	lineFormat = `{"ts":%d,"user":"u-%08x","page":"/products/item-%d","country":%q,"status":%d,"bytes":%d,"millis":%.2f,` +
+		`"agent":"Mozilla/5.0 (X11; Linux x86_64) Browser/%d.0","tags":["web","exp-%d"]}` + "\n"
+)
+
+var countries = []string{"DE", "US", "JP", "BR", "IN", "FR"}
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "gen:", err)
+		os.Exit(1)
+	}
+}
+
+func run(args []string) error {
+	if len(args) != 2 {
+		return errors.New("usage: gen DIR N")
+	}
+	events, err := strconv.Atoi(args[1])
+	if err != nil {
+		return fmt.Errorf("number of events: %w", err)
+	}
+	if err := os.MkdirAll(args[0], 0o755); err != nil {
+		return err
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	g := generator{random: random, pages: rand.NewZipf(random, 1.1, 4, 20000), windows: map[pageMinute]bool{}}
+	for first := range files {
+		if err := g.writeFile(filepath.Join(args[0], fmt.Sprintf("clicks-%d.jsonl", first)), first, events); err != nil {
+			return err
+		}
+	}
+	fmt.Printf("etl %d %d\nwindow %d %d\n", g.successful, g.successfulBytes, len(g.windows), g.allBytes)
+	return nil
+}
+
+type pageMinute struct{ page, minute int64 }
+
+// generator draws events and adds up the results that the jobs must have.
+type generator struct {
+	random                                *rand.Rand
+	pages                                 *rand.Zipf
+	windows                               map[pageMinute]bool
+	successful, successfulBytes, allBytes int64
+}
+
+// writeFile writes one file's share of the events. There is one event per millisecond, up to 2 s out of order.
+func (g *generator) writeFile(path string, first, events int) error {
+	f, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	w, r := bufio.NewWriter(f), g.random
+	for i := first; i < events; i += files {
+		ts := 1_700_000_000_000 + int64(i) - r.Int64N(2000)
+		page, size, status := int64(g.pages.Uint64()), r.Int64N(90000), 304
+		if r.IntN(2) != 0 {
+			status = 200
+			g.successful++
+			g.successfulBytes += size
+		}
+		g.allBytes += size
+		g.windows[pageMinute{page, ts / 60000}] = true
+		fmt.Fprintf(w, lineFormat, ts, r.IntN(500000), page, countries[r.IntN(len(countries))], status, size,
+			r.Float64()*900, 100+r.IntN(40), r.IntN(9))
+	}
+	return errors.Join(w.Flush(), f.Close())
+}

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/flink-go/flink-go/api/job"
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/api/stream/window"
+	"github.com/flink-go/flink-go/connectors/file"
+)
+
+type click struct {
+	TS      int64    `json:"ts"`
+	User    string   `json:"user"`
+	Page    string   `json:"page"`
+	Country string   `json:"country"`
+	Status  int      `json:"status"`
+	Bytes   int64    `json:"bytes"`
+	Millis  float64  `json:"millis"`
+	Agent   string   `json:"agent"`
+	Tags    []string `json:"tags"`
+}
+
+type traffic struct {
+	Page  string `json:"page"`
+	Bytes int64  `json:"bytes"`
+}
+
+var jobs = map[string]func(clicks *stream.Stream[click], out string){"etl": keepSuccessful, "window": sumPerMinute}
+
+func main() {
+	if len(os.Args) != 4 || jobs[os.Args[1]] == nil {
+		fmt.Fprintln(os.Stderr, "usage: clicks etl|window INPUT OUTPUT")
+		os.Exit(2)
+	}
+	job.Main("clicks", func(env *stream.Env) { build(env, os.Args[1], os.Args[2], os.Args[3]) })
+}
+
+func build(env *stream.Env, name, in, out string) {
+	env.Parallelism(2)
+	jobs[name](stream.From(env, file.JSON[click](in)), out)
+}
+
+func keepSuccessful(clicks *stream.Stream[click], out string) {
+	stream.To(stream.Filter(clicks, func(c click) bool { return c.Status == 200 }), file.WriteJSON[click](out))
+}
+
+func sumPerMinute(clicks *stream.Stream[click], out string) {
+	timestamps := stream.Timestamps(func(c click) time.Time { return time.UnixMilli(c.TS) }).OutOfOrder(5 * time.Second)
+	byPage := stream.KeyBy(stream.EventTime(clicks, timestamps), func(c click) string { return c.Page })
+	sums := window.Sums(byPage, window.Tumbling(time.Minute), func(c click) int64 { return c.Bytes })
+	rows := stream.Map(sums, func(r window.Result[string, int64]) traffic { return traffic{r.Key, r.Value} })
+	stream.To(rows, file.WriteJSON[traffic](out))
+}

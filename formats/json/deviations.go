@@ -1,0 +1,75 @@
+package json
+
+import (
+	"bytes"
+	"reflect"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// deviations are the parts of a record type for which goccy/go-json can decode another value than encoding/json does.
+// The differential test finds them.
+type deviations struct {
+	unusualTag bool // the option "string" accepts more, and names with quotes are parsed differently
+	float32    bool // rounded twice, by way of float64
+	byteSlice  bool // null does not clear the value of a duplicate key
+}
+
+var (
+	deviationsByType sync.Map // reflect.Type to *deviations
+	usualTag         = regexp.MustCompile(`^[\pL\d_@$#.:/ -]*(,omitempty|,omitzero)*$`)
+)
+
+func deviationsOf(t reflect.Type) *deviations {
+	if d, ok := deviationsByType.Load(t); ok {
+		return d.(*deviations)
+	}
+	d := new(deviations)
+	d.collect(t, map[reflect.Type]bool{nil: true})
+	deviationsByType.Store(t, d)
+	return d
+}
+
+func (d *deviations) collect(t reflect.Type, seen map[reflect.Type]bool) {
+	if seen[t] {
+		return
+	}
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Float32:
+		d.float32 = true
+	case reflect.Slice, reflect.Array, reflect.Map, reflect.Pointer:
+		d.byteSlice = d.byteSlice || t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
+		d.collect(t.Elem(), seen)
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if f.IsExported() || f.Anonymous {
+				d.unusualTag = d.unusualTag || !usualTag.MatchString(f.Tag.Get("json"))
+				d.collect(f.Type, seen)
+			}
+		}
+	}
+}
+
+// mayAffect reports whether data has to be decoded by encoding/json.
+func (d *deviations) mayAffect(data []byte) bool {
+	return d.unusualTag || d.float32 && hasLongNumber(data) || d.byteSlice && bytes.Contains(data, []byte("null"))
+}
+
+// hasLongNumber reports whether data may have a number with an exponent or more than 13 characters. Any other number is
+// either halfway between two float32 values or too far from there for a float64 to round to it.
+func hasLongNumber(data []byte) bool {
+	const longest = 13
+	for i := 0; i < len(data); i++ {
+		start := i
+		for i < len(data) && (data[i]-'0' <= 9 || data[i] == '.') {
+			i++
+		}
+		long := i-start > longest || i > start && i < len(data) && (data[i] == 'e' || data[i] == 'E')
+		if long && (start == 0 || strings.IndexByte(":,[- \t\r\n", data[start-1]) >= 0) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,189 @@
+package json
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"math"
+	"math/big"
+	"math/rand/v2"
+	"net/netip"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+)
+
+type upper string
+
+func (u *upper) UnmarshalText(text []byte) error {
+	*u = upper(bytes.ToUpper(text))
+	return nil
+}
+
+// verbatim records what its unmarshaler was given.
+type verbatim struct{ text string }
+
+func (v *verbatim) UnmarshalJSON(data []byte) error {
+	v.text += string(data)
+	return nil
+}
+
+type Embedded struct{ A, Kelvin int }
+
+type tree struct {
+	*Embedded
+	A    []tree
+	B    *tree  `json:"b,omitempty"`
+	Skip string `json:"-"`
+}
+
+// recordTypes are the awkward value types, each alone and as a struct field with each tag option.
+func recordTypes() []reflect.Type {
+	var types []reflect.Type
+	for _, v := range []any{
+		new(bool), new(int8), new(int64), new(uint8), new(uint64), new(float32), new(float64), new(string), new(any),
+		new([]byte), new([2]byte), new([]string), new([]int), new([2]float64), new(*int), new(**string), new([]*bool),
+		new(map[string]any), new(map[int8]string), new(map[upper]int), new(map[netip.Addr]int), new(map[string][]int),
+		new(time.Time), new(*time.Time), new(time.Duration), new(big.Int), new(netip.Addr), new(json.Number),
+		new(json.RawMessage), new(upper), new(verbatim), new(tree), new([]Embedded), new(struct{}),
+	} {
+		t := reflect.TypeOf(v).Elem()
+		types = append(types, t)
+		for _, tag := range []reflect.StructTag{``, `json:"a,omitempty"`, `json:",omitzero"`, `json:"a,string"`} {
+			types = append(types, reflect.StructOf([]reflect.StructField{{Name: "A", Type: t, Tag: tag}}))
+		}
+	}
+	return types
+}
+
+var (
+	scalars = append(strings.Fields(`null true false 0 -0 1 -1 127 128 256 1.0 1.5 1e2 1E+2 1e-7 1e21 1e39 1e999 4.9e-324
+		0.1234567890123456789 16777217.000000001 9007199254740993 9223372036854775808 18446744073709551616 01 1. .5 +1 - NaN
+		7.038531e-26 16777217
+		nul "" "a" "1" "-1" "+1" "01" "1.5" "0x10" "1_0" "Inf" "NaN" "true" "null" "\"a\"" "\u0031" "é😀" "<&>" "\u2028"
+		"\ud83d\ude00" "\ud800" "\udc00x" "\u0000\b\f\n\/" "\x" "\u12" "YQ==" "YQ" "Y\nQ==" "10.0.0.1" "fe80::1%eth0"
+		"2024-03-31T02:30:00.5+05:30" "2024-03-31T2:30:00Z" "2024-03-31T02:30:00\u005a" "2024-02-30T00:00:00Z" [] {} [1,]`),
+		"\"\xff\xc3\"", "\"\t\"", `" 1"`, "1\x00", `"`+strings.Repeat("long ", 20)+`\n"`)
+	keys = strings.Fields(`"a" "a" "A" "\u0061" "b" "a_" "kelvin" "\u212aelvin" "Skip" "-" "" "1" "+1" "300" "10.0.0.1"`)
+)
+
+func randomJSON(r *rand.Rand, depth int) string {
+	kind := r.IntN(4)
+	if depth == 0 || kind == 0 {
+		return scalars[r.IntN(len(scalars))]
+	}
+	parts := make([]string, r.IntN(4))
+	for i := range parts {
+		if parts[i] = randomJSON(r, depth-1); kind > 1 {
+			parts[i] = keys[r.IntN(len(keys))] + ":" + parts[i]
+		}
+	}
+	if kind > 1 {
+		return "{" + strings.Join(parts, ",") + "}"
+	}
+	return "[" + strings.Join(parts, " ,\r\n") + "]"
+}
+
+func compareDecoding(t *testing.T, typ reflect.Type, input string) {
+	t.Helper()
+	got, want, data := reflect.New(typ).Interface(), reflect.New(typ).Interface(), []byte(input)
+	gotErr, wantErr := Decode(data, got), json.Unmarshal([]byte(input), want)
+	clear(data) // the record must not refer to it
+	if fmt.Sprint(gotErr) != fmt.Sprint(wantErr) || !reflect.DeepEqual(got, want) {
+		t.Errorf("decode %.200q into %v: got %+v, %v; want %+v, %v", input, typ, got, gotErr, want, wantErr)
+	} else if wantErr == nil {
+		compareEncoding(t, got)
+	}
+}
+
+func compareEncoding(t *testing.T, v any) {
+	t.Helper()
+	want := bytes.NewBufferString("before ")
+	standard := json.NewEncoder(want)
+	standard.SetEscapeHTML(false)
+	wantErr := standard.Encode(v)
+	got, gotErr := NewEncoder().Append([]byte("before "), v)
+	if fmt.Sprint(gotErr) != fmt.Sprint(wantErr) || string(got) != strings.TrimSuffix(want.String(), "\n") {
+		t.Errorf("encode %T: got %q, %v; want %q, %v", v, got, gotErr, want, wantErr)
+	}
+}
+
+func TestResultsAreThoseOfEncodingJSON(t *testing.T) {
+	inputs := []string{"", "{} {}", strings.Repeat("[", 10001) + strings.Repeat("]", 10001)}
+	for _, s := range scalars {
+		inputs = append(inputs, s, "["+s+"]", `{"a":`+s+`}`, `{"unknown":`+s+`}`, `{"a":`+s+`,"a":null}`, "{"+s+":1}")
+	}
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 1000 {
+		inputs = append(inputs, randomJSON(r, 1+r.IntN(3)))
+	}
+	for _, typ := range recordTypes() {
+		for _, input := range inputs {
+			compareDecoding(t, typ, input)
+		}
+	}
+}
+
+func TestEncodingOfValuesThatDecodingCannotProduce(t *testing.T) {
+	cycle := new(tree)
+	cycle.B = cycle
+	for _, v := range []any{
+		math.NaN(), math.Inf(1), "\xff", map[string]int{"\xff": 1, "a b": 2, "a": 3}, json.Number("x"), json.RawMessage("{"),
+		time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC), make(chan int), cycle, nil,
+	} {
+		compareEncoding(t, v)
+	}
+	r := rand.New(rand.NewPCG(3, 4))
+	for range 5000 {
+		f := math.Float64frombits(r.Uint64())
+		compareDecoding(t, reflect.TypeFor[float32](), fmt.Sprintf("%.*f", r.IntN(25), 1+float64(r.IntN(1<<24))/(1<<24)))
+		compareEncoding(t, math.Float32frombits(r.Uint32()))
+		compareDecoding(t, reflect.TypeFor[[]float64](), fmt.Sprintf("[%v,%.*f]", f, r.IntN(25), r.Float64()*1000))
+	}
+}
+
+func TestDecodeLeavesThePreviousRecordAlone(t *testing.T) {
+	previous := click{User: "ann", Tags: []string{"old"}}
+	got := previous
+	if err := Decode([]byte(`{"tags":["new"]}`), &got); err != nil {
+		t.Fatal(err)
+	}
+	if !reflect.DeepEqual(got, click{Tags: []string{"new"}}) || previous.Tags[0] != "old" {
+		t.Errorf("got %+v, and the previous record is %+v", got, previous)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	types := recordTypes()
+	r := rand.New(rand.NewPCG(5, 6))
+	for i := range types {
+		f.Add(uint8(i), randomJSON(r, 2))
+	}
+	f.Fuzz(func(t *testing.T, typ uint8, input string) { compareDecoding(t, types[int(typ)%len(types)], input) })
+}
+
+type click struct {
+	TS     int64    `json:"ts"`
+	User   string   `json:"user"`
+	Page   string   `json:"page"`
+	Status int      `json:"status"`
+	Millis float64  `json:"millis"`
+	Agent  string   `json:"agent"`
+	Tags   []string `json:"tags"`
+}
+
+func BenchmarkDecode(b *testing.B) {
+	line := []byte(`{"ts":1700000000000,"user":"u-0001e240","page":"/products/item-17","country":"DE","status":200,` +
+		`"bytes":48211,"millis":412.75,"agent":"Mozilla/5.0 (X11; Linux x86_64) Browser/120.0","tags":["web","exp-3"]}`)
+	for name, decode := range map[string]func([]byte, any) error{"format": Decode, "standard": json.Unmarshal} {
+		b.Run(name, func(b *testing.B) {
+			var c click
+			for b.Loop() {
+				if err := decode(line, &c); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
