@@ -164,8 +164,8 @@ func opaque(t reflect.Type) bool {
 	switch t.PkgPath() {
 	case "bytes", "strings", "math/big", "net/url":
 		return false
-	case "regexp":
-		return true // immutable, and large
+	case "regexp", "unique":
+		return true // immutable
 	default:
 		return foreignOf(t) == nil
 	}

@@ -120,6 +120,8 @@ func (o *op) decodeDeep(src []byte, n int, at unsafe.Pointer, depth int) (int, e
 		return o.maps.decode(o, src, n, at, depth)
 	case opTime:
 		return decodeTime(src, n, (*time.Time)(at))
+	case opInterface:
+		return o.decodeInterface(src, n, at, depth)
 	case opForeign:
 		return o.ext.read(src, n, at)
 	default:
@@ -189,35 +191,24 @@ func (o *op) decodeElems(src []byte, n int, data unsafe.Pointer, count, depth in
 // read gives the type's method exactly the bytes that its twin made, and a zero value: the method may write into memory
 // of the one that was there, as that of big.Int does, and the program may have kept it.
 func (f *foreign) read(src []byte, n int, at unsafe.Pointer) (int, error) {
-	if len(src)-n < 4 {
-		return 0, short(src, n, 4)
-	}
-	size := int(binary.LittleEndian.Uint32(src[n:]))
-	n += 4
-	if len(src)-n < size {
-		return 0, short(src, n, size)
+	body, end, err := readSized(src, n)
+	if err != nil {
+		return 0, err
 	}
 	reflect.NewAt(f.typ, at).Elem().SetZero()
-	return n + size, f.decode(src[n:n+size:n+size], at)
+	return end, f.decode(body, at)
 }
 
-func decodeTime(src []byte, n int, to *time.Time) (int, error) {
-	if len(src)-n < 16 {
-		return 0, short(src, n, 16)
+// readSized reads a u32 length and that many bytes.
+func readSized(src []byte, n int) (body []byte, end int, err error) {
+	if len(src)-n < 4 {
+		return nil, 0, short(src, n, 4)
 	}
-	sec := int64(binary.LittleEndian.Uint64(src[n:]))
-	nsec := binary.LittleEndian.Uint32(src[n+8:])
-	offset := int32(binary.LittleEndian.Uint32(src[n+12:]))
-	if nsec >= 1e9 {
-		return 0, fmt.Errorf("time with %d nanoseconds", nsec)
+	size := int(binary.LittleEndian.Uint32(src[n:]))
+	if n += 4; len(src)-n < size {
+		return nil, 0, short(src, n, size)
 	}
-	t := time.Unix(sec, int64(nsec))
-	if offset == 0 {
-		*to = t.UTC()
-	} else {
-		*to = t.In(time.FixedZone("", int(offset)))
-	}
-	return n + 16, nil
+	return src[n : n+size : n+size], n + size, nil
 }
 
 // readLength reads a uvarint that must fit into what is left.

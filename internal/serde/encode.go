@@ -72,6 +72,8 @@ func (o *op) encodeDeep(dst []byte, at unsafe.Pointer, depth int) []byte {
 		return o.maps.encode(o, dst, at, depth)
 	case opTime:
 		return appendTime(dst, *(*time.Time)(at))
+	case opInterface:
+		return o.encodeInterface(dst, at, depth)
 	case opForeign:
 		return o.ext.encode(dst, at)
 	default:
@@ -96,9 +98,14 @@ func (f *foreign) encode(dst []byte, at unsafe.Pointer) []byte {
 	if err != nil {
 		panic(fmt.Errorf("encode: %w", err))
 	}
+	return putLength(dst, start, f.name)
+}
+
+// putLength fills the four bytes at start with the length of what follows them.
+func putLength(dst []byte, start int, kind string) []byte {
 	n := len(dst) - start - 4
 	if n < 0 || n > math.MaxInt32 {
-		panic(fmt.Errorf("encode: a %s method made %d bytes", f.name, n))
+		panic(fmt.Errorf("encode: a %s value of %d bytes", kind, n))
 	}
 	binary.LittleEndian.PutUint32(dst[start:], uint32(n))
 	return dst
@@ -110,11 +117,4 @@ func appendCount(dst []byte, isNil bool, n int) []byte {
 		return append(dst, 0)
 	}
 	return binary.AppendUvarint(dst, uint64(n)+1)
-}
-
-func appendTime(dst []byte, t time.Time) []byte {
-	_, offset := t.Zone()
-	dst = binary.LittleEndian.AppendUint64(dst, uint64(t.Unix()))
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(t.Nanosecond()))
-	return binary.LittleEndian.AppendUint32(dst, uint32(int32(offset)))
 }

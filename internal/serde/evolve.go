@@ -144,7 +144,7 @@ func (s *Schema) check(around int) error {
 		return nil
 	}
 	switch s.Kind {
-	case "bool", "string", "bytes", "time", "codec", "protobuf", "binary", "text":
+	case "bool", "string", "bytes", "time", "codec", "protobuf", "binary", "text", "interface":
 		return nil
 	case "ref":
 		if s.Up < 1 || s.Up > around {

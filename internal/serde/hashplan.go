@@ -2,8 +2,8 @@ package serde
 
 import (
 	"fmt"
+	"net/netip"
 	"reflect"
-	"time"
 	"unsafe"
 
 	"github.com/flink-go/flink-go/internal/rawmem"
@@ -18,6 +18,7 @@ const (
 	hashString                  // the bytes of a string
 	hashFloat32                 // a float whose zeros are one
 	hashFloat64
+	hashAddr // a netip.Addr
 )
 
 // hashStep hashes one part of a key.
@@ -94,6 +95,9 @@ func (s *hashStep) hash(base unsafe.Pointer) uint64 {
 		default:
 			return mix64(*(*uint64)(p))
 		}
+	case hashAddr:
+		address := (*netip.Addr)(p).As16()
+		return HashBytes(address[:])
 	case hashFloat32:
 		return hashFloat(float64(*(*float32)(p)))
 	case hashFloat64:
@@ -116,7 +120,10 @@ func (s *hashStep) hash(base unsafe.Pointer) uint64 {
 
 // hashSteps appends the steps of a part of type t at off, in the order of the memory.
 func hashSteps(steps []hashStep, t reflect.Type, off uintptr, path string) ([]hashStep, error) {
-	if t == reflect.TypeFor[time.Time]() {
+	if t.ConvertibleTo(addrType) {
+		return append(steps, hashStep{hashAddr, off, 0}), nil
+	}
+	if t.ConvertibleTo(timeType) {
 		return nil, fmt.Errorf("%s: %s is no key: one instant has many values of it; use UnixNano()", path, t)
 	}
 	switch t.Kind() {

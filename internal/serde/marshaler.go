@@ -32,6 +32,9 @@ func foreignOf(t reflect.Type) *foreign {
 	if t.Kind() == reflect.Interface {
 		return nil
 	}
+	if form := stdlibForm(t); form != nil {
+		return form
+	}
 	ptr := reflect.PointerTo(t)
 	has := func(ifaces ...reflect.Type) bool {
 		for _, i := range ifaces {
@@ -89,6 +92,8 @@ func foreignOf(t reflect.Type) *foreign {
 			decode: func(src []byte, p unsafe.Pointer) error {
 				return at(p).(encoding.TextUnmarshaler).UnmarshalText(src)
 			}}
+	case t.ConvertibleTo(addrType): // defined from netip.Addr, so without its methods
+		return foreignOf(addrType)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"reflect"
+	"time"
 	"unsafe"
 )
 
@@ -308,7 +309,9 @@ func skipFlat(was *Schema) readFunc {
 	case "bool":
 		fixed = 1
 	case "time":
-		fixed = 16
+		return func(src []byte, n int, _ unsafe.Pointer, _ int) (int, error) {
+			return decodeTime(src, n, new(time.Time))
+		}
 	case "string":
 		return func(src []byte, n int, _ unsafe.Pointer, _ int) (int, error) {
 			var s string
@@ -319,16 +322,10 @@ func skipFlat(was *Schema) readFunc {
 			_, size, n, err := readCount(src, n, 1)
 			return n + size, err
 		}
-	case "codec", "protobuf", "binary", "text":
+	case "codec", "protobuf", "binary", "text", "interface":
 		return func(src []byte, n int, _ unsafe.Pointer, _ int) (int, error) {
-			if len(src)-n < 4 {
-				return 0, short(src, n, 4)
-			}
-			size := int(binary.LittleEndian.Uint32(src[n:]))
-			if n += 4; len(src)-n < size {
-				return 0, short(src, n, size)
-			}
-			return n + size, nil
+			_, end, err := readSized(src, n)
+			return end, err
 		}
 	}
 	return func(src []byte, n int, _ unsafe.Pointer, _ int) (int, error) {

@@ -7,7 +7,6 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
-	"time"
 )
 
 // maxDepth bounds how deep pointers, slices and maps may be nested in one record, so that a cycle or a hostile frame
@@ -24,31 +23,33 @@ var (
 type opKind uint8
 
 const (
-	opRun     opKind = iota // size bytes of fixed-size fields without a gap, as they are
-	opRun4                  // a run of 4 bytes
-	opRun8                  // a run of 8 bytes
-	opRun16                 // a run of 16 bytes
-	opBool                  // 0 or 1
-	opString                // uvarint length, bytes
-	opBytes                 // []byte: uvarint length+1 or 0 for nil, bytes
-	opSlice                 // uvarint length+1 or 0 for nil, elements
-	opArray                 // elements
-	opPointer               // 0, or 1 and the value
-	opMap                   // uvarint length+1 or 0 for nil, keys and values in turn
-	opTime                  // i64 seconds since 1970, u32 nanoseconds, i32 seconds east of UTC
-	opForeign               // u32 length, bytes made by a method of the type
+	opRun       opKind = iota // size bytes of fixed-size fields without a gap, as they are
+	opRun4                    // a run of 4 bytes
+	opRun8                    // a run of 8 bytes
+	opRun16                   // a run of 16 bytes
+	opBool                    // 0 or 1
+	opString                  // uvarint length, bytes
+	opBytes                   // []byte: uvarint length+1 or 0 for nil, bytes
+	opSlice                   // uvarint length+1 or 0 for nil, elements
+	opArray                   // elements
+	opPointer                 // 0, or 1 and the value
+	opMap                     // uvarint length+1 or 0 for nil, keys and values in turn
+	opTime                    // see time.go
+	opInterface               // see dynamic.go
+	opForeign                 // u32 length, bytes made by a method of the type
 )
 
 // op is one step: what to do with the field at off.
 type op struct {
-	kind opKind
-	off  uintptr
-	size uintptr // opRun: bytes; opSlice, opArray: size of an element; opPointer: of what it points to
-	len  int     // opArray: elements
-	elem *plan   // opSlice, opArray, opPointer: the element; opMap: the value
-	key  *plan   // opMap
-	maps *mapOps
-	ext  *foreign
+	kind  opKind
+	off   uintptr
+	size  uintptr // opRun: bytes; opSlice, opArray: size of an element; opPointer: of what it points to
+	len   int     // opArray: elements
+	elem  *plan   // opSlice, opArray, opPointer: the element; opMap: the value
+	key   *plan   // opMap
+	maps  *mapOps
+	ext   *foreign
+	iface reflect.Type // opInterface
 }
 
 // plan is the compiled form of a type.
@@ -119,7 +120,7 @@ func (c *compiler) settle() {
 func (p *plan) mayAlias() bool {
 	for _, o := range p.ops {
 		switch {
-		case o.kind == opString, o.kind == opBytes, o.kind == opForeign && o.ext.aliases,
+		case o.kind == opString, o.kind == opBytes, o.kind == opInterface, o.kind == opForeign && o.ext.aliases,
 			o.elem != nil && o.elem.aliases, o.key != nil && o.key.aliases:
 			return true
 		}
@@ -132,7 +133,7 @@ func (c *compiler) add(p *plan, t reflect.Type, off uintptr, path string) error 
 	if t.Size() == 0 {
 		return nil
 	}
-	if t == reflect.TypeFor[time.Time]() {
+	if isTime(t) {
 		p.ops = append(p.ops, op{kind: opTime, off: off})
 		return nil
 	}
@@ -169,7 +170,15 @@ func (c *compiler) add(p *plan, t reflect.Type, off uintptr, path string) error 
 			return err
 		}
 		p.ops = append(p.ops, op{kind: opPointer, off: off, size: t.Elem().Size(), elem: elem})
+	case reflect.Interface:
+		if !hasImplementation(t) {
+			return fmt.Errorf("%s: %s cannot be encoded: register the types it holds with codec.Register", path, t)
+		}
+		p.ops = append(p.ops, op{kind: opInterface, off: off, iface: t})
 	case reflect.Map:
+		if holdsInterface(t.Key()) {
+			return fmt.Errorf("%s[key]: %s cannot be encoded as a map key: use a concrete type", path, t.Key())
+		}
 		key, err := c.plan(t.Key(), path+"[key]")
 		if err != nil {
 			return err
@@ -246,8 +255,8 @@ func (o *op) minSize() int {
 	case opRun, opRun4, opRun8, opRun16:
 		return int(o.size)
 	case opTime:
-		return 16
-	case opForeign:
+		return timeSize
+	case opForeign, opInterface:
 		return 4
 	case opArray:
 		return o.len * o.elem.min

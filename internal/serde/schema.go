@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // FormatVersion is the version of the byte format of records; it is part of every fingerprint.
@@ -17,7 +16,7 @@ const FormatVersion = 1
 // Schema describes the encoded form of a type: what a later program needs to read what an earlier one wrote.
 type Schema struct {
 	// Kind is "struct", "array", "slice", "pointer", "map", "string", "bytes", "time", a Go kind of fixed size such
-	// as "int64", one of the forms with methods, "codec", "protobuf", "binary" and "text", or "ref".
+	// as "int64", one of the forms with methods, "codec", "protobuf", "binary" and "text", "interface" or "ref".
 	Kind   string  `json:"kind"`
 	Type   string  `json:"type,omitempty"`   // Go name of structs and of types with methods; for "ref" the one meant
 	Up     int     `json:"up,omitempty"`     // for "ref": it means the schema so many levels above, 1 being that around it
@@ -81,7 +80,7 @@ func anonymous(s *Schema) *Schema {
 
 // schemaOf describes t; around are the types around it, from the outermost one.
 func schemaOf(t reflect.Type, around []reflect.Type) *Schema {
-	if t == reflect.TypeFor[time.Time]() {
+	if isTime(t) {
 		return &Schema{Kind: "time"}
 	}
 	if ext := foreignOf(t); ext != nil {
@@ -118,8 +117,8 @@ func schemaOf(t reflect.Type, around []reflect.Type) *Schema {
 		return &Schema{Kind: "pointer", Elem: schemaOf(t.Elem(), around)}
 	case reflect.Map:
 		return &Schema{Kind: "map", Key: schemaOf(t.Key(), around), Elem: schemaOf(t.Elem(), around)}
-	case reflect.String:
-		return &Schema{Kind: "string"}
+	case reflect.String, reflect.Interface:
+		return &Schema{Kind: t.Kind().String()}
 	default:
 		return &Schema{Kind: t.Kind().String(), Size: int(t.Size())}
 	}
