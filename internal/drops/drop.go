@@ -15,6 +15,8 @@ type Reason string
 const (
 	Late       Reason = "late"        // behind the watermark
 	LateFuture Reason = "late-future" // behind a watermark that is far ahead of the wall clock
+	Unfired    Reason = "unfired"     // their window ended before its trigger fired for them
+	Unassigned Reason = "unassigned"  // they belong to no window
 	Failed     Reason = "failed"      // a function failed, and the error policy is Skip
 	Malformed  Reason = "malformed"   // a source could not decode them, and is set to skip
 	Missing    Reason = "missing"     // the upstream system no longer had them
@@ -27,6 +29,10 @@ var dropTexts = map[Reason]struct{ what, cause string }{
 		"one timestamp was far ahead, or an idle split resumed: see OutOfOrder, MaxAhead and Idle"},
 	LateFuture: {"dropped %d late record%s", "a record with a timestamp in the future advanced the watermark: " +
 		"correct the timestamps or set MaxAhead in the watermark strategy"},
+	Unfired: {"dropped %d unfired record%s", "a window or the input ended before the trigger fired again: " +
+		"EarlyTrigger also fires at the end"},
+	Unassigned: {"dropped %d record%s outside all windows",
+		"the slide is larger than the window size, or the assigner returned no window"},
 	Failed:    {"skipped %d failed record%s", "its function failed and its error policy is Skip"},
 	Malformed: {"skipped %d malformed record%s", "the input could not be decoded and the source is set to skip"},
 	Missing:   {"missed %d record%s", "the publisher discarded them while this job was slow or disconnected"},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/windowing"
 )
 
 // feed sends records in order, perSecond of them in a second of event time, over keys, with a watermark each 100 ms.
@@ -78,7 +79,7 @@ func TestRecordsDoNotAllocate(t *testing.T) {
 			if n := testing.AllocsPerRun(20_000, f.next); n != 0 {
 				t.Errorf("%v allocations per record", n)
 			}
-			if out.n == 0 && spec.shape != session {
+			if out.n == 0 && spec.impl.Shape != windowing.Session {
 				t.Error("no window fired")
 			}
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/windowing"
 )
 
 // exchange is the way from combiners to the operator behind them: each combiner has a channel of its own, and event
@@ -142,6 +143,7 @@ func TestCombineSendsOncePerKeyAndSlice(t *testing.T) {
 	if got := out.take(); len(got) != 1 || got[0].At != 3 || !out.idle {
 		t.Errorf("sent %v when idle, want what is left", got)
 	}
+	const maxCombined = 1 << 15
 	for key := range int64(maxCombined + 1) {
 		in.Record(&click{Key: key}, 5)
 	}
@@ -155,7 +157,7 @@ func TestCombineSendsOncePerKeyAndSlice(t *testing.T) {
 func TestCombineCannotShowLateRecords(t *testing.T) {
 	nodes := rigProgram(t, func(in *stream.Stream[click]) {
 		out := Counts(stream.KeyBy(in, clickKey), Tumbling(ms(10)).Combine())
-		stream.Discard(stream.SideOutput(out, lateTag[click]()))
+		stream.Discard(stream.SideOutput(out, stream.NewOutputTag[click](windowing.LateOutput)))
 		stream.Discard(out)
 	})
 	outs := []any{operator.Node[Result[int64, int64]](&gather[Result[int64, int64]]{}), operator.Node[click](&gather[click]{})}

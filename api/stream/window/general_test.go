@@ -162,7 +162,7 @@ func (s *seen) Clear(ctx *window.Context[string, string]) error {
 
 func TestFunctionsHaveStatesOfWindowsAndOfKeys(t *testing.T) {
 	bothBackends(t, func(t *testing.T, disk keyed.KeyValue) {
-		s := &script{t: t, disk: disk != nil}
+		s := &script{t: t}
 		f := newSeen()
 		s.driven = operate(t, disk, []any{operator.Node[string](&s.out)}, func(env *stream.Env) {
 			spec := window.Tumbling(10 * time.Millisecond).Lateness(10 * time.Millisecond)
@@ -177,8 +177,8 @@ func TestFunctionsHaveStatesOfWindowsAndOfKeys(t *testing.T) {
 			t.Errorf("cleared %v, want %v", got, want)
 		}
 		s.send("!")
-		if disk == nil && window.Rows(s.Lifecycle) != 2 { // what the program keeps of the keys k and x
-			t.Errorf("%d rows are left, want 2", window.Rows(s.Lifecycle))
+		if s.stored() != 2 { // what the program keeps of the keys k and x
+			t.Errorf("%d entries are left, want 2", s.stored())
 		}
 	})
 }
@@ -370,18 +370,15 @@ func TestStateOfTheGeneralOperatorIsReleased(t *testing.T) {
 			s.in.Record(&v, at-at%3)
 			if at%8 == 7 {
 				s.in.Watermark(at - 6)
-				most = max(most, window.Rows(s.Lifecycle))
+				most = max(most, s.stored())
 			}
 			s.out.lines = nil
 		}
 		if most > 400 {
-			t.Errorf("%v: up to %d rows of state, though only some 60 windows are open at a time", spec, most)
+			t.Errorf("%v: up to %d entries and timers, though only some 60 windows are open at a time", spec, most)
 		}
 		s.in.Watermark(operator.MaxWatermark)
 		s.wantEmpty()
-		if n := window.Timers(s.Lifecycle); n != 0 {
-			t.Errorf("%v: %d timers are left", spec, n)
-		}
 	}
 }
 

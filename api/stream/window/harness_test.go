@@ -15,11 +15,15 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/keyed"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/graph/snapshot"
+	backend "github.com/flink-go/flink-go/internal/state"
 )
 
 // operate drives one operator in one subtask: the one with the uid "it". Its clock stands at 0 until the test advances
-// it.
-func operate(t testing.TB, disk keyed.KeyValue, outs []any, build func(env *stream.Env)) *driven {
+// it. It restores the snapshots in from, if any.
+func operate(
+	t testing.TB, disk keyed.KeyValue, outs []any, build func(env *stream.Env), from ...*snapshot.Memory,
+) *driven {
 	t.Helper()
 	env := stream.NewEnv("test", nil)
 	build(env)
@@ -34,11 +38,20 @@ func operate(t testing.TB, disk keyed.KeyValue, outs []any, build func(env *stre
 	d := &driven{task: &fakeTask{ctx: t.Context(), now: time.UnixMilli(0), counts: map[string]*operator.Counter{}}}
 	d.context = &operator.Context{Name: "it", Parallelism: 1, MaxParallelism: core.DefaultMaxParallelism, Task: d.task,
 		Active: new(int32), Index: 1, Disk: disk}
+	if from != nil {
+		d.context.Restored = snapshot.Restore(1, d.context.Operator, from)
+		d.context.KeyedState().Restore(d.context.Restored)
+	}
 	if d.Instance, err = sg.Nodes[i].New(d.context, outs); err != nil {
 		t.Fatal(err)
 	}
 	if err := d.Lifecycle.Open(); err != nil {
 		t.Fatal(err)
+	}
+	if from != nil {
+		if err := errors.Join(d.context.Keyed().Load(), d.Lifecycle.(operator.Restorer).AfterRestore()); err != nil {
+			t.Fatal(err)
+		}
 	}
 	t.Cleanup(func() {
 		if err := d.Lifecycle.Close(); err != nil {
@@ -64,6 +77,14 @@ type driven struct {
 	operator.Instance
 	task    *fakeTask
 	context *operator.Context
+}
+
+// stored counts the state entries and timers of the operator.
+func (d *driven) stored() (n int) {
+	for _, c := range backend.Count(d.context.Keyed()) {
+		n += c.Entries
+	}
+	return n
 }
 
 // transcript writes down what an operator sends; watermarks only if marks is set.
@@ -131,6 +152,10 @@ func (f *fakeTask) Fail(err error) { panic(unwound{err}) }
 func (f *fakeTask) OnIdle(func()) {}
 
 func (f *fakeTask) Metrics(core.OperatorID) operator.MetricGroup { return f }
+
+func (f *fakeTask) Accumulate(_ string, a operator.Accumulator) (operator.Accumulator, error) {
+	return a, nil
+}
 
 func (f *fakeTask) Counter(name string) *operator.Counter {
 	if f.counts[name] == nil {

@@ -67,8 +67,8 @@ func TestJoinPairsRecordsOfAWindow(t *testing.T) {
 		j.lateN.want(t, "{k 4} @8")
 		j.numbers.Watermark(20)
 		j.out.want(t, "kd3 @19")
-		if n := window.Rows(j.Lifecycle); n != 0 && disk == nil {
-			t.Errorf("%d rows are left", n)
+		if n := j.stored(); n != 0 {
+			t.Errorf("%d entries are left", n)
 		}
 	})
 }
@@ -157,6 +157,6 @@ func TestErrorsOfJoins(t *testing.T) {
 		gap := window.SessionBy(func(*word) time.Duration { return time.Second })
 		stream.To(window.CoGroupFunc(a, b, gap, both), nowhere)
 	}, "WindowJoin: the function is nil", "WindowJoin: Tumbling(0s): the size is 0s: want more than 0", "window/join_test.go",
-		"it has Combine, which is for Aggregate, Reduce, Counts and Sums", "WindowCoGroup: the function or processor is nil", "the Spec is empty",
+		"it has Combine, which is for Aggregate, Reduce, Counts, Sums", "WindowCoGroup: the function or processor is nil", "the Spec is empty",
 		"the gap of SessionBy is of window_test.word, the records are of window_test.number")
 }

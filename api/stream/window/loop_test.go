@@ -35,7 +35,7 @@ func (p *total) Process(ctx *window.Context[string, string], records iter.Seq[wo
 func TestStatesMayBeUsedWithinTheLoopOverRecords(t *testing.T) {
 	for _, budget := range []int64{1, 2 << 10, 1 << 20} {
 		t.Run(fmt.Sprint(budget), func(t *testing.T) {
-			s := &script{t: t, disk: true}
+			s := &script{t: t}
 			disk := limited{new(window.Memory), keyed.NewCacheBudget(budget)}
 			s.driven = operate(t, disk, []any{operator.Node[string](&s.out)}, func(env *stream.Env) {
 				out := window.Process(stream.KeyBy(input[word](env, "words"), word.key), window.Tumbling(100*time.Millisecond),

@@ -181,16 +181,16 @@ func TestAggregatesAreThoseOfTheModel(t *testing.T) {
 // drawWindows draws windows and makes the model of them.
 func drawWindows(rt *rapid.T) (m *model, spec Spec) {
 	m = &model{watermark: math.MinInt64 / 2, windows: map[modelWindow][]int64{}}
-	switch rapid.SampledFrom([]shape{tumbling, sliding, session, sessionBy}).Draw(rt, "shape") {
-	case tumbling:
+	switch rapid.SampledFrom([]string{"tumbling", "sliding", "session", "sessionBy"}).Draw(rt, "shape") {
+	case "tumbling":
 		m.size = rapid.Int64Range(1, 12).Draw(rt, "size")
 		m.slide = m.size
 		spec = Tumbling(ms(m.size))
-	case sliding:
+	case "sliding":
 		m.size = rapid.Int64Range(1, 20).Draw(rt, "size")
 		m.slide = rapid.Int64Range(1, 20).Draw(rt, "slide")
 		spec = Sliding(ms(m.size), ms(m.slide))
-	case session:
+	case "session":
 		m.gap = rapid.Int64Range(1, 8).Draw(rt, "gap")
 		spec = Session(ms(m.gap))
 	default:

@@ -146,6 +146,21 @@ func TestLateRecordsFireAgainAfterARescale(t *testing.T) {
 	wantText(t, one.out.take(), "[40,50)=2 @49")
 }
 
+// A window that had expired in the subtask that was ahead never fires again, so a record for it is late.
+func TestRecordsForExpiredWindowsAreLateAfterARescale(t *testing.T) {
+	two := newAttempt(t, Tumbling(ms(10)), 2, nil)
+	two.ins[0].Watermark(100)
+	two.ins[1].Watermark(20)
+	one := newAttempt(t, Tumbling(ms(10)), 1, two.checkpoint(t))
+	one.send(click{Key: two.keyOf(0)}, 45)
+	one.send(click{Key: two.keyOf(1)}, 45)
+	one.end()
+	wantText(t, one.out.take(), "[40,50)=1 @49")
+	if one.dropped() != 1 {
+		t.Errorf("%d records were late, want 1", one.dropped())
+	}
+}
+
 // TestStoresDoNotGrowWithRescales: subtasks hold the same slices in different stores, time and again.
 func TestStoresDoNotGrowWithRescales(t *testing.T) {
 	spec := Tumbling(ms(10))
@@ -160,7 +175,7 @@ func TestStoresDoNotGrowWithRescales(t *testing.T) {
 		one := newAttempt(t, spec, 1, two.checkpoint(t))
 		one.watermark(at + 90)
 		wantText(t, one.out.take(), fmt.Sprintf("[%d,%d)=1 @%d [%[1]d,%d)=1 @%d [%d,%d)=1 @%d [%[4]d,%d)=1 @%d", at, at+10, at+9, at+10, at+20, at+19))
-		if n := len(one.ins[0].(*sliceOperator[int64, click, int64, int64]).stores); n > 4 {
+		if n := len(one.contexts[0].Keyed().States()); n > 4 {
 			t.Fatalf("%d stores after %d rescales, for two slices", n, at/100+1)
 		}
 		saved = one.checkpoint(t)

@@ -33,6 +33,7 @@ type rigTask struct {
 	now      time.Time
 	alarms   []*rigAlarm
 	counters map[string]*operator.Counter
+	contexts []*operator.Context // of the operators that were opened
 }
 
 type rigAlarm struct {
@@ -76,6 +77,10 @@ type rigFailure struct{ err error }
 func (t *rigTask) Fail(err error) { panic(rigFailure{err}) }
 
 func (t *rigTask) Metrics(core.OperatorID) operator.MetricGroup { return t }
+
+func (t *rigTask) Accumulate(_ string, a operator.Accumulator) (operator.Accumulator, error) {
+	return a, nil
+}
 
 func (t *rigTask) Counter(name string) *operator.Counter {
 	if t.counters[name] == nil {
@@ -163,8 +168,10 @@ func rigProgram[T any](t testing.TB, build func(in *stream.Stream[T])) []*graph.
 // openNode opens one subtask of an operator.
 func openNode[T any](t testing.TB, task *rigTask, disk keyed.KeyValue, n *graph.StreamNode, subtask, subtasks int, outs ...any) operator.Node[T] {
 	t.Helper()
-	in, err := n.New(&operator.Context{Name: n.Name, Subtask: subtask, Parallelism: subtasks, MaxParallelism: core.DefaultMaxParallelism,
-		Task: task, Log: slog.New(slog.DiscardHandler), Disk: disk}, outs)
+	ctx := &operator.Context{Name: n.Name, Subtask: subtask, Parallelism: subtasks,
+		MaxParallelism: core.DefaultMaxParallelism, Task: task, Log: slog.New(slog.DiscardHandler), Disk: disk}
+	task.contexts = append(task.contexts, ctx)
+	in, err := n.New(ctx, outs[:len(n.Outputs)])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
+	backend "github.com/flink-go/flink-go/internal/state"
+	"github.com/flink-go/flink-go/internal/windowing"
 )
 
 func countsOf(spec Spec) func(in *stream.Keyed[int64, click]) *stream.Stream[Result[int64, int64]] {
@@ -81,6 +84,9 @@ func TestGapsBetweenWindows(t *testing.T) {
 	if r.dropped() != 0 {
 		t.Errorf("%d dropped as late", r.dropped())
 	}
+	if n := r.task.Counter("numUnassignedRecordsDropped").Value(); n != 16 {
+		t.Errorf("%d records reported as outside all windows, want 16", n)
+	}
 	r.watermark(18)
 	r.send(click{Key: 1}, 18)
 	if r.dropped() != 1 {
@@ -141,7 +147,7 @@ func TestBadTimestampsAreNamed(t *testing.T) {
 			math.MaxInt64 - 3:  "milliseconds since 1970",
 			math.MinInt64 + 3:  "milliseconds since 1970",
 		} {
-			if spec.shape == session && at < 0 && at != stream.NoTimestamp {
+			if spec.impl.Shape == windowing.Session && at < 0 && at != stream.NoTimestamp {
 				continue // a session reaches forward only
 			}
 			in := openNode[click](t, newRigTask(), nil, nodes[0], 0, 1, discardOf(spec))
@@ -154,7 +160,7 @@ func TestBadTimestampsAreNamed(t *testing.T) {
 }
 
 func discardOf(spec Spec) any {
-	if spec.combine {
+	if spec.impl.Combine {
 		return &tally[partial[int64, int64]]{}
 	}
 	return &tally[Result[int64, int64]]{}
@@ -214,15 +220,10 @@ func TestStateIsReleased(t *testing.T) {
 			if results < int(key) {
 				t.Errorf("%d results of %d keys", results, key)
 			}
-			switch n := r.ins[0].(type) {
-			case *sliceOperator[int64, click, int64, int64]:
-				if len(n.open) != 0 || len(n.stores) > 13 {
-					t.Errorf("%d slices are open at the end, %d stores were made", len(n.open), len(n.stores))
-				}
-			case *sessionOperator[int64, click, int64, int64]:
-				if n.rows.Len() != 0 || n.timers.Len() != 0 {
-					t.Errorf("%d keys and %d timers are left at the end", n.rows.Len(), n.timers.Len())
-				}
+			states := backend.Count(r.task.contexts[0].Keyed())
+			left := slices.ContainsFunc(states, func(c backend.StateCount) bool { return c.Entries > 0 })
+			if len(states) > 13 || left {
+				t.Errorf("states at the end: %v, want at most 13, all empty", states)
 			}
 		})
 	}

@@ -43,15 +43,14 @@ func span(w window.Window) string {
 // script is a test of a general operator: lines of what comes in and what goes out.
 type script struct {
 	*driven
-	in   operator.Node[word]
-	out  transcript[string]
-	t    *testing.T
-	disk bool
+	in  operator.Node[word]
+	out transcript[string]
+	t   *testing.T
 }
 
 func play(t *testing.T, disk keyed.KeyValue, spec window.Spec) *script {
 	t.Helper()
-	s := &script{t: t, disk: disk != nil}
+	s := &script{t: t}
 	s.driven = operate(t, disk, []any{operator.Node[string](&s.out)}, func(env *stream.Env) {
 		out := window.ProcessFunc(stream.KeyBy(input[word](env, "words"), word.key), spec, texts)
 		stream.To(out.UID("it"), nowhere)
@@ -101,8 +100,8 @@ func (s *script) want(lines ...string) *script {
 // wantEmpty holds that no window has left anything behind.
 func (s *script) wantEmpty() {
 	s.t.Helper()
-	if n := window.Rows(s.Lifecycle); n != 0 && !s.disk { // of a disk, Len is what is in memory
-		s.t.Errorf("%d rows of state are left", n)
+	if n := s.stored(); n != 0 {
+		s.t.Errorf("%d state entries and timers are left", n)
 	}
 }
 
@@ -180,7 +179,7 @@ func TestContinuousProcessingTimeTriggerFiresByTheClock(t *testing.T) {
 		s = play(t, disk2(disk), window.Tumbling(30*time.Millisecond).Trigger(every))
 		s.send("#101 a1 #111").want("k 0-30 a @29") // the clock is far behind the end in event time, and goes on
 		s.send("#125").want("k 0-30 a @29")
-		s.send("w29 #200").want().wantEmpty()
+		s.send("w29 #200").want("k 0-30 a @29").wantEmpty()
 	})
 }
 

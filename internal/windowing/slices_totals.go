@@ -1,9 +1,9 @@
-package window
+package windowing
 
 import (
 	"slices"
 
-	"github.com/flink-go/flink-go/graph/keyed"
+	backend "github.com/flink-go/flink-go/internal/state"
 )
 
 // manySlices is from how many slices on windows are made of running totals: with fewer, merging them all is as quick.
@@ -14,21 +14,21 @@ const manySlices = 10
 // ones lie ready, one for each start, and the second grows by a slice at a time; then there is a new middle. So a
 // firing looks at a key some four times, however many slices its window has. Totals are made of state and are none
 // themselves.
-type totals[K comparable, A any] struct {
-	before []openSlice[K, A] // by start: what lies between that and the middle
-	behind *accStore[K, A]   // from the middle to until
+type totals struct {
+	before []openSlice // by start: what lies between that and the middle
+	behind *accStore   // from the middle to until
 	middle int64
 	until  int64
 	valid  bool // they are made of the slices as these are
 	calm   bool // no slice in them has changed since the last window fired
-	free   []*accStore[K, A]
+	free   []*accStore
 }
 
 // changed says that a record came for a slice that may be in the totals.
-func (s *totals[K, A]) changed() { s.valid, s.calm = false, false }
+func (s *totals) changed() { s.valid, s.calm = false, false }
 
 // firstFrom drops the sums that begin before start and returns the one that is left first, nil if there is none.
-func (s *totals[K, A]) firstFrom(start int64) *accStore[K, A] {
+func (s *totals) firstFrom(start int64) *accStore {
 	over := 0
 	for over < len(s.before) && s.before[over].start < start {
 		s.release(s.before[over].store)
@@ -41,42 +41,43 @@ func (s *totals[K, A]) firstFrom(start int64) *accStore[K, A] {
 	return s.before[0].store
 }
 
-func (s *totals[K, A]) release(store *accStore[K, A]) {
+func (s *totals) release(store *accStore) {
 	store.Clear()
 	s.free = append(s.free, store)
 }
 
 // scratch makes a store that is on the heap, whatever the backend.
-func (n *sliceOperator[K, T, A, R]) scratch() *accStore[K, A] {
-	t, err := keyed.New[K, A](n.setup.State.KeyGroups(), n.setup.State.MaxParallelism())
+func (n *sliceOperator) scratch() *accStore {
+	b := n.Op.KeyedState()
+	t, err := backend.NewTable(b.KeyGroups(), b.MaxParallelism(), n.def.Inputs[0].Key().Type, n.fold.Acc)
 	if err != nil {
-		n.setup.Fail(err)
+		n.Fail(err)
 	}
-	return newAccStore[K, A](t)
+	return &accStore{Store: t}
 }
 
 // fireMany emits the window of the open slices [from, to).
-func (n *sliceOperator[K, T, A, R]) fireMany(from, to int) {
+func (n *sliceOperator) fireMany(from, to int) {
 	s := &n.totals
-	w := n.out.Window
+	w := n.firing
 	if !s.valid || w.Start >= s.middle {
 		n.newMiddle(from, to)
 	}
 	n.into = s.behind
 	for i := from; i < to; i++ {
 		if n.open[i].start >= s.until {
-			n.open[i].store.all(n.mergeEach)
+			n.open[i].store.Each(n.mergeEach)
 		}
 	}
 	s.until = w.End
 	if n.first = s.firstFrom(w.Start); n.first != nil {
-		n.first.all(n.emitJoined)
+		n.first.Each(n.emitJoined)
 	}
-	s.behind.all(n.emitBehind)
+	s.behind.Each(n.emitBehind)
 }
 
 // newMiddle makes all open slices [from, to) those before the middle.
-func (n *sliceOperator[K, T, A, R]) newMiddle(from, to int) {
+func (n *sliceOperator) newMiddle(from, to int) {
 	s := &n.totals
 	for i := range s.before {
 		s.release(s.before[i].store)
@@ -92,11 +93,11 @@ func (n *sliceOperator[K, T, A, R]) newMiddle(from, to int) {
 		} else {
 			n.into = n.scratch()
 		}
-		n.open[i].store.all(n.mergeEach) // by time: a merge may depend on the order
+		n.open[i].store.Each(n.mergeEach) // by time: a merge may depend on the order
 		if last := len(s.before) - 1; last >= 0 {
-			s.before[last].store.all(n.mergeEach)
+			s.before[last].store.Each(n.mergeEach)
 		}
-		s.before = append(s.before, openSlice[K, A]{n.open[i].slice, n.into})
+		s.before = append(s.before, openSlice{n.open[i].slice, n.into})
 	}
 	slices.Reverse(s.before)
 	s.middle = n.open[to-1].end
@@ -105,22 +106,20 @@ func (n *sliceOperator[K, T, A, R]) newMiddle(from, to int) {
 }
 
 // joined emits a key that is before the middle, with what is behind it.
-func (n *sliceOperator[K, T, A, R]) joined(k *K, acc *A) bool {
-	n.k = *k
-	if more := n.totals.behind.Get(&n.k, n.setup.Hash(&n.k)); more != nil {
-		n.fold.copy(&n.acc, acc)
-		n.fold.merge(&n.acc, more)
-		acc = &n.acc
+func (n *sliceOperator) joined(k, acc any) bool {
+	if more := n.totals.behind.Get(k, n.Hash(k)); more != nil {
+		n.fold.copy(n.acc, acc)
+		n.fold.mergeCopy(n.acc, more)
+		acc = n.acc
 	}
-	n.emitOnce(&n.k, acc)
+	n.emitOnce(k, acc)
 	return true
 }
 
 // onlyBehind emits a key that is not before the middle.
-func (n *sliceOperator[K, T, A, R]) onlyBehind(k *K, acc *A) bool {
-	n.k = *k
-	if n.first == nil || n.first.Get(&n.k, n.setup.Hash(&n.k)) == nil {
-		n.emitOnce(&n.k, acc)
+func (n *sliceOperator) onlyBehind(k, acc any) bool {
+	if n.first == nil || n.first.Get(k, n.Hash(k)) == nil {
+		n.emitOnce(k, acc)
 	}
 	return true
 }

@@ -1,6 +1,7 @@
-package window
+package windowing
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -25,6 +26,8 @@ type slicesState struct {
 	// Open are the starts of the slices by the number of their store.
 	Open   map[int]int64 `json:"open"`
 	Stores int           `json:"stores"` // how many there were, with those that held none
+	// Calendar describes calendar windows, for which Size, Slide and Offset mean nothing.
+	Calendar string `json:"calendar,omitempty"`
 }
 
 // restoredSlices is a slicesState with the key groups that it is about.
@@ -34,41 +37,56 @@ type restoredSlices struct {
 }
 
 // Snapshot implements operator.Snapshotter.
-func (n *sliceOperator[K, T, A, R]) Snapshot(w snapshot.Writer, _ *operator.Barrier) error {
-	st := slicesState{slicesFormat, n.layout.size, n.layout.slide, n.layout.offset, n.passed, map[int]int64{}, len(n.stores)}
+func (n *sliceOperator) Snapshot(w snapshot.Writer, barrier *operator.Barrier) error {
+	st := slicesState{Format: slicesFormat, Size: n.layout.size, Slide: n.layout.slide, Offset: n.layout.offset,
+		Passed: n.passed, Open: map[int]int64{}, Stores: len(n.stores)}
+	if n.layout.periods != nil {
+		st.Calendar = n.layout.String()
+	}
 	for _, o := range n.open {
 		st.Open[o.store.number] = o.start
 	}
 	b, err := json.Marshal(st)
 	if err != nil {
-		return fmt.Errorf("%v windows: %w", n.spec, err)
+		return fmt.Errorf("%v windows: %w", n.def.Spec, err)
 	}
-	section := snapshot.Section{Operator: n.setup.OperatorID(), Kind: snapshot.Raw, Name: slicesSection}
+	section := snapshot.Section{Operator: n.Op.Operator, Kind: snapshot.Raw, Name: slicesSection}
 	if len(st.Open) > 0 { // else windows may be others now
 		section.Meta = snapshot.SettingsMeta(n.layout.String())
 	}
 	w.Block(w.Section(section), 0, b)
-	return nil
+	return n.subtask.Snapshot(w, barrier)
+}
+
+// Declare implements operator.Declarer.
+func (n *sliceOperator) Declare(w snapshot.Writer) error {
+	if err := n.Open(); err != nil {
+		return err
+	}
+	w.Section(snapshot.Section{Kind: snapshot.Raw, Name: slicesSection, Meta: snapshot.SettingsMeta(n.layout.String())})
+	_, err := n.register("*") // as many as there are slices
+	return err
 }
 
 // restore makes the stores that a checkpoint fills.
-func (n *sliceOperator[K, T, A, R]) restore() error {
+func (n *sliceOperator) restore() error {
 	most := 0
-	err := n.setup.Restored().Find(snapshot.Raw, slicesSection, func(p *snapshot.Part, section int) error {
+	err := n.Op.Restored.Find(snapshot.Raw, slicesSection, func(p *snapshot.Part, section int) error {
 		return p.Read(section, core.KeyGroupRange{}, func(_ int, payload []byte) error {
 			r := restoredSlices{groups: p.Groups}
 			if err := json.Unmarshal(payload, &r.slicesState); err != nil {
 				return fmt.Errorf("open slices of subtask %d: %w", p.Subtask, err)
 			}
 			if r.Format != slicesFormat {
-				return fmt.Errorf("open slices of subtask %d have format %d: this release reads format %d", p.Subtask, r.Format, slicesFormat)
+				return fmt.Errorf("open slices of subtask %d have format %d: this release reads format %d",
+					p.Subtask, r.Format, slicesFormat)
 			}
-			if r.Passed == operator.MaxWatermark { // of stop --drain: there are records again, and the input says how far event time is
+			if r.Passed == operator.MaxWatermark { // of stop --drain: event time starts again with the input
 				r.Passed = operator.NoTimestamp
 			}
-			was := layout{size: r.Size, slide: r.Slide, offset: r.Offset}.String()
+			was := cmp.Or(r.Calendar, layout{size: r.Size, slide: r.Slide, offset: r.Offset}.String())
 			if now := n.layout.String(); len(r.Open) > 0 && was != now {
-				return fmt.Errorf("the checkpoint has open %s, and they are %s now: give the operator another uid", was, now)
+				return otherWindows(was, now)
 			}
 			for number := range r.Open {
 				if number < 0 || number >= r.Stores {
@@ -93,9 +111,11 @@ func (n *sliceOperator[K, T, A, R]) restore() error {
 const mostStores = 1 << 20
 
 // AfterRestore implements operator.Restorer: the stores are filled, and each is given its slice.
-func (n *sliceOperator[K, T, A, R]) AfterRestore() error {
-	owned := n.setup.State.KeyGroups()
-	n.restored = slices.DeleteFunc(n.restored, func(r restoredSlices) bool { return r.groups.From >= owned.To || r.groups.To <= owned.From })
+func (n *sliceOperator) AfterRestore() error {
+	owned := n.Op.KeyedState().KeyGroups()
+	n.restored = slices.DeleteFunc(n.restored, func(r restoredSlices) bool {
+		return r.groups.From >= owned.To || r.groups.To <= owned.From
+	})
 	if len(n.restored) == 0 {
 		return nil
 	}
@@ -107,19 +127,19 @@ func (n *sliceOperator[K, T, A, R]) AfterRestore() error {
 		if n.restored[i].Passed > n.passed {
 			n.ahead = append(n.ahead, n.restored[i])
 		}
-		if n.spec.processing {
+		if n.byClock {
 			n.began = max(n.began, n.restored[i].Passed+1)
 		}
 	}
 	starts, same := n.starts()
 	if same {
 		for number, start := range starts {
-			n.open = append(n.open, openSlice[K, A]{n.layout.at(start), n.stores[number]})
+			n.open = append(n.open, openSlice{n.layout.restored(start), n.stores[number]})
 		}
 	} else if err := n.moveSlices(starts); err != nil {
 		return err
 	}
-	slices.SortFunc(n.open, func(a, b openSlice[K, A]) int {
+	slices.SortFunc(n.open, func(a, b openSlice) int {
 		if a.start < b.start {
 			return -1
 		}
@@ -127,7 +147,7 @@ func (n *sliceOperator[K, T, A, R]) AfterRestore() error {
 	})
 	n.free = n.free[:0]
 	for _, s := range n.stores {
-		if !slices.ContainsFunc(n.open, func(o openSlice[K, A]) bool { return o.store == s }) {
+		if !slices.ContainsFunc(n.open, func(o openSlice) bool { return o.store == s }) {
 			n.free = append(n.free, s)
 		}
 	}
@@ -137,7 +157,7 @@ func (n *sliceOperator[K, T, A, R]) AfterRestore() error {
 }
 
 // starts returns which slice each store holds, and whether all subtasks agree in that.
-func (n *sliceOperator[K, T, A, R]) starts() (all map[int]int64, same bool) {
+func (n *sliceOperator) starts() (all map[int]int64, same bool) {
 	all, same = map[int]int64{}, true
 	has := map[int64]int{}
 	for _, r := range n.restored {
@@ -151,18 +171,17 @@ func (n *sliceOperator[K, T, A, R]) starts() (all map[int]int64, same bool) {
 	return all, same
 }
 
-// moveSlices brings what several subtasks had of a slice, in stores of different numbers, into one store. held says which
-// stores have something: the others take it, and then those that were emptied, so that their number does not grow with
-// each restore.
-func (n *sliceOperator[K, T, A, R]) moveSlices(held map[int]int64) error {
-	to := map[int64]*accStore[K, A]{}
+// moveSlices gathers in one store what several subtasks had of a slice in stores of different numbers. held has the
+// stores that are not empty. Empty and emptied stores are reused, so that their number does not grow with each restore.
+func (n *sliceOperator) moveSlices(held map[int]int64) error {
+	to := map[int64]*accStore{}
 	stores := n.stores // without those that are made meanwhile
 	for _, full := range []bool{false, true} {
 		for number, s := range stores {
 			if _, ok := held[number]; ok != full {
 				continue
 			}
-			for k, acc := range s.all {
+			for k, acc := range s.Each {
 				if err := n.moveKey(to, number, k, acc); err != nil {
 					return err
 				}
@@ -175,17 +194,20 @@ func (n *sliceOperator[K, T, A, R]) moveSlices(held map[int]int64) error {
 }
 
 // moveKey brings what a key has in a store to that of its slice.
-func (n *sliceOperator[K, T, A, R]) moveKey(to map[int64]*accStore[K, A], number int, k *K, acc *A) error {
-	n.k = *k
-	hash := n.setup.Hash(&n.k)
-	group := core.KeyGroup(hash, n.setup.State.MaxParallelism())
-	i := slices.IndexFunc(n.restored, func(r restoredSlices) bool { return r.groups.From <= group && group < r.groups.To })
+func (n *sliceOperator) moveKey(to map[int64]*accStore, number int, k, acc any) error {
+	n.keyType.Assign(n.key, k)
+	hash := n.Hash(n.key)
+	group := core.KeyGroup(hash, n.Op.KeyedState().MaxParallelism())
+	i := slices.IndexFunc(n.restored, func(r restoredSlices) bool {
+		return r.groups.From <= group && group < r.groups.To
+	})
 	if i < 0 {
-		return fmt.Errorf("%v windows: nobody had key group %d", n.spec, group)
+		return fmt.Errorf("%v windows: nobody had key group %d", n.def.Spec, group)
 	}
 	start, ok := n.restored[i].Open[number]
 	if !ok {
-		return fmt.Errorf("%v windows: store %d has a key of key group %d, but held no slice", n.spec, number, group)
+		return fmt.Errorf("%v windows: store %d has a key of key group %d, but held no slice",
+			n.def.Spec, number, group)
 	}
 	into := to[start]
 	if into == nil {
@@ -194,18 +216,17 @@ func (n *sliceOperator[K, T, A, R]) moveKey(to map[int64]*accStore[K, A], number
 			return err
 		}
 		to[start] = into
-		n.open = append(n.open, openSlice[K, A]{n.layout.at(start), into})
+		n.open = append(n.open, openSlice{n.layout.restored(start), into})
 	}
-	sum, _ := into.Ref(&n.k, hash)
+	sum, _ := into.Ref(n.key, hash)
 	n.fold.copy(sum, acc)
 	return nil
 }
 
 // passedBefore is the time up to which the windows of a key had fired in the subtask that had it before the restore, if
 // that was ahead.
-func (n *sliceOperator[K, T, A, R]) passedBefore(k *K) int64 {
-	n.of = *k
-	group := core.KeyGroup(n.setup.Hash(&n.of), n.setup.State.MaxParallelism())
+func (n *sliceOperator) passedBefore(hash uint64) int64 {
+	group := core.KeyGroup(hash, n.Op.KeyedState().MaxParallelism())
 	for i := range n.ahead {
 		if r := &n.ahead[i]; r.groups.From <= group && group < r.groups.To {
 			return r.Passed
@@ -215,7 +236,7 @@ func (n *sliceOperator[K, T, A, R]) passedBefore(k *K) int64 {
 }
 
 // caughtUp forgets what subtasks had fired that were ahead, once this one has too.
-func (n *sliceOperator[K, T, A, R]) caughtUp() {
+func (n *sliceOperator) caughtUp() {
 	if n.ahead != nil && !slices.ContainsFunc(n.ahead, func(r restoredSlices) bool { return r.Passed > n.passed }) {
 		n.ahead = nil
 	}

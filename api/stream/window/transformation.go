@@ -1,0 +1,41 @@
+package window
+
+import (
+	"reflect"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/operators"
+	"github.com/flink-go/flink-go/internal/windowing"
+)
+
+// Generic functions of this package are compiled again for each record type of a program. They only collect types and
+// wrap the program's functions; the rest is in package windowing.
+
+// describe starts the description of a transformation of one input.
+func describe[K comparable, T any](in stream.Input[K, T], verb string, spec Spec) *windowing.Transformation {
+	return &windowing.Transformation{
+		Verb: verb, Spec: spec.impl, Inputs: []operators.Stream{stream.Untyped(in)},
+		RowKey: pointee((*keyWindow[K])(nil)), Stamped: pointee((*stamped[T])(nil)),
+	}
+}
+
+// pointee is reflect.TypeFor without an instantiation.
+func pointee(p any) reflect.Type { return reflect.TypeOf(p).Elem() }
+
+// add adds a transformation with results of type U to the program.
+func add[U any](t *windowing.Transformation) *stream.Stream[U] {
+	t.Output = operators.TypeOf[U]()
+	unkeyed := t.Inputs[0].Key() == nil
+	out := stream.Typed[U](t.Add())
+	if unkeyed {
+		out.Parallelism(1)
+	}
+	return out
+}
+
+// requireFunction reports a function argument that is nil.
+func requireFunction(t *windowing.Transformation, f any) {
+	if stream.IsNil(f) {
+		t.Fault("the function is nil")
+	}
+}
