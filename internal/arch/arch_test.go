@@ -81,10 +81,13 @@ var layers = map[string][]string{
 	"api/stream": {"core", "graph", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream/state", "rpc/proto", "internal/operators"},
 	// Descriptors of state, which the functions of a program declare.
 	"api/stream/state":  {"core", "internal/state", "graph/codec", "graph/keyed", "graph/snapshot"},
-	"api/stream/window": {"core", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream", "api/stream/state"},
+	"api/stream/window": {"graph/keyed", "api/stream", "api/stream/state", "internal/operators", "internal/windowing"},
 	"api/rest":          {"core", "conf", "graph", "internal/certs"},
 
-	"api/stream/streamtest": {"core", "graph", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream", "rpc/proto"},
+	"api/stream/streamtest": {"core", "graph", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream", "rpc/proto",
+		"internal/drops", "internal/state"},
+	"internal/windowing": {"core", "graph/operator", "graph/snapshot", "api/stream", "api/stream/state",
+		"internal/drops", "internal/operators", "internal/state"},
 	"api/job": {"core", "conf", "graph", "rpc", "rpc/proto", "api/stream", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage",
 		"runtime/state/pebble", "runtime/task", "runtime/worker"},
 

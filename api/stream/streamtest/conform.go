@@ -3,7 +3,6 @@ package streamtest
 import (
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -129,11 +128,16 @@ func difference(got, want []any, ordered bool) string {
 	if !ordered {
 		got, want = sorted(got), sorted(want)
 	}
-	if slices.EqualFunc(got, want, reflect.DeepEqual) {
+	if slices.EqualFunc(got, want, equal) {
 		return ""
 	}
+	if !ordered && len(got) == len(want) { // equal records may print, and so sort, differently
+		if extra, _ := unmatched(got, want); len(extra) == 0 {
+			return ""
+		}
+	}
 	i := 0
-	for i < min(len(got), len(want)) && reflect.DeepEqual(got[i], want[i]) {
+	for i < min(len(got), len(want)) && equal(got[i], want[i]) {
 		i++
 	}
 	some := func(values []any) string { return list(values[i:min(i+5, len(values))]) }

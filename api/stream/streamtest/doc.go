@@ -17,7 +17,8 @@
 //
 // After each call the program has done all that it can do. Processing time stands still but for Advance, through which
 // timers, timeouts and windows of processing time fire one after the other. Goroutines of the program, such as the
-// calls of Async, run in real time: Want waits for them.
+// calls of Async, run in real time: Want waits for them. StateEntries and Timers show whether an operator releases its
+// state.
 //
 // # A single operator
 //

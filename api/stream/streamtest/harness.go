@@ -324,12 +324,14 @@ func (h *Harness) taken(uid string) sink {
 
 // Want wants exactly these records to have come to a sink since they were last asked for, in this order. It waits for
 // goroutines of the program, such as those of Async, that have less to show so far.
+//
+// Records are compared as by reflect.DeepEqual, but times at any depth as by Time.Equal.
 func (h *Harness) Want(uid string, want ...any) {
 	h.t.Helper()
 	h.await(uid, len(want))
 	s := h.taken(uid)
 	h.sameTypes(uid, s.typ, want)
-	if !slices.EqualFunc(s.got, want, reflect.DeepEqual) {
+	if !slices.EqualFunc(s.got, want, equal) {
 		h.t.Errorf("sink %q got\n%s\nwant\n%s", uid, list(s.got), list(want))
 	}
 }
@@ -340,16 +342,8 @@ func (h *Harness) WantUnordered(uid string, want ...any) {
 	h.await(uid, len(want))
 	s := h.taken(uid)
 	h.sameTypes(uid, s.typ, want)
-	left := slices.Clone(want)
-	extra := slices.DeleteFunc(slices.Clone(s.got), func(v any) bool {
-		i := slices.IndexFunc(left, func(w any) bool { return reflect.DeepEqual(v, w) })
-		if i >= 0 {
-			left = slices.Delete(left, i, i+1)
-		}
-		return i >= 0
-	})
-	if len(extra)+len(left) > 0 {
-		h.t.Errorf("sink %q: missing\n%s\nnot wanted\n%s", uid, list(left), list(extra))
+	if extra, missing := unmatched(s.got, want); len(extra)+len(missing) > 0 {
+		h.t.Errorf("sink %q: missing\n%s\nnot wanted\n%s", uid, list(missing), list(extra))
 	}
 }
 

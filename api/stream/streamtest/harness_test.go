@@ -224,6 +224,8 @@ func TestWhatAHarnessSaysOfWrongTests(t *testing.T) {
 	}{
 		{"source", func(h *streamtest.OperatorHarness[int, int]) { h.Harness.Send("inptu", 1) }, `there is no source with uid "inptu": those that the program has are ["input"]`},
 		{"sink", func(h *streamtest.OperatorHarness[int, int]) { h.Harness.Want("map", 1) }, `there is no sink with uid "map": those that the program has are ["output"]`},
+		{"operator", func(h *streamtest.OperatorHarness[int, int]) { h.Timers("mpa") }, `no operator with uid "mpa"`},
+		{"state", func(h *streamtest.OperatorHarness[int, int]) { h.StateEntries("map", "n") }, `no keyed state "n"`},
 		{"type of a record", func(h *streamtest.OperatorHarness[int, int]) { h.Harness.Send("input", "1") }, `source "input": its records are of type int, not string`},
 		{"type of a result", func(h *streamtest.OperatorHarness[int, int]) { h.Harness.Want("output", int64(1)) }, `sink "output": its records are of type int, the test wants one of type int64`},
 		{"type of no output", func(h *streamtest.OperatorHarness[int, int]) { streamtest.Output[string](h.Harness, "output") }, `sink "output": its records are of type int, not string`},

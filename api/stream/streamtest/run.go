@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/drops"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
@@ -52,8 +53,13 @@ func Run(ctx context.Context, build func(env *stream.Env)) (*Result, error) {
 		return nil, err
 	}
 	res := &Result{Accumulators: map[string]string{}}
+	var all []core.Accumulator
 	for name, a := range r.accumulators {
-		res.Accumulators[name] = a.JSON()
+		all = append(all, core.Accumulator{Name: name, Value: a.JSON()})
+	}
+	user, _ := drops.Split(all)
+	for _, a := range user {
+		res.Accumulators[a.Name] = a.Value
 	}
 	return res, nil
 }
