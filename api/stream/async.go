@@ -141,7 +141,7 @@ func Async[T, U any](s *Stream[T], c AsyncCall[T, U]) *Stream[U] {
 		}
 	}
 	out := s.flow().transform(operators.Spec{
-		Verb: "Async", Output: operators.TypeOf[U](), Emits: operators.Owned, New: call.New,
+		Verb: "Async", Output: operators.TypeOf[U](), Emits: operators.Owned, Order: operators.AnyOrder, New: call.New,
 	})
 	n := out.made()
 	n.Stateful = true // the records under way are state

@@ -1,8 +1,6 @@
 package stream
 
 import (
-	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream/state"
@@ -18,40 +16,15 @@ type BroadcastProcessor[K comparable, A, B, U any] interface {
 }
 
 // BroadcastProcess runs an object on the records of a stream, or of a keyed stream, and on those of rules, each of
-// which goes to every subtask. Records of the two have no order between them.
+// which goes to every subtask. Records of the two have no order between them, except in mode Batch, where all rules
+// come first.
 func BroadcastProcess[K comparable, A, B, U any](in Input[K, A], rules *Stream[B], p BroadcastProcessor[K, A, B, U]) *Stream[U] {
-	c := &Connected[K, A, B]{first: in.keyed(), second: &Keyed[K, B]{stream: Broadcast(rules)}}
-	out := Transform2(c, "BroadcastProcess", func(s *Setup[K, U], key func(*A) K, _ func(*B) K) (Operator2[A, B], error) {
-		o := &broadcastOperator[K, A, B, U]{p: clone(p), key: key}
-		o.object = newObject(s, o.p)
-		o.rules = BroadcastContext[K, U]{s.RuntimeContext, s.Context, o.object}
-		return o, nil
+	spec := operators.Spec{Verb: "BroadcastProcess", Second: Broadcast(rules).flow(), Order: operators.SecondFirst}
+	return process(in.flow(), spec, p, func(ctx *Context[K, U], f *operators.ProcessFunction) {
+		p, rulesCtx := f.Object.(BroadcastProcessor[K, A, B, U]), &BroadcastContext[K, U]{ctx.RuntimeContext, ctx}
+		f.First = func(v any) error { return p.Process(ctx, *v.(*A)) }
+		f.Second = func(v any) error { return p.ProcessBroadcast(rulesCtx, *v.(*B)) }
 	})
-	declare[K, U](out.flow().made(), p, c.first.key != nil)
-	return out
-}
-
-type broadcastOperator[K comparable, A, B, U any] struct {
-	*object[K, U]
-	p     BroadcastProcessor[K, A, B, U]
-	key   func(*A) K // nil: no key
-	rules BroadcastContext[K, U]
-}
-
-func (n *broadcastOperator[K, A, B, U]) First(v *A, ts int64) {
-	n.begin(ts)
-	if n.key != nil {
-		n.ctx.key = n.key(v)
-		n.enterKey()
-	}
-	n.done(n.p.Process(n.ctx, *v))
-}
-
-func (n *broadcastOperator[K, A, B, U]) Second(v *B, ts int64) {
-	n.begin(ts)
-	if err := n.p.ProcessBroadcast(&n.rules, *v); err != nil {
-		n.ctx.fail(err)
-	}
 }
 
 // BroadcastContext is what a BroadcastProcessor may use while it processes a record of the second stream, besides the
@@ -59,7 +32,6 @@ func (n *broadcastOperator[K, A, B, U]) Second(v *B, ts int64) {
 type BroadcastContext[K comparable, U any] struct {
 	*RuntimeContext
 	ctx *Context[K, U]
-	of  *object[K, U]
 }
 
 // Emit sends v to the main output, with the event time of the record.
@@ -83,19 +55,5 @@ func (c *BroadcastContext[K, U]) outputs() *operators.Base { return c.ctx.base }
 // in which it is the current key: Flink's applyToKeyedState. f may change all state of the key and set timers. The order
 // of the keys is not defined.
 func (c *BroadcastContext[K, U]) ForEachKey(s state.Descriptor, f func(ctx *Context[K, U]) error) error {
-	rows := c.ctx.rows
-	if rows == nil {
-		return fmt.Errorf("state %q is not declared: list it in what the State method of the processor returns, and use KeyBy if the stream has no key", s.Name())
-	}
-	var failed error
-	err := rows.Each(s.Name(), func() bool {
-		c.of.begin(c.ctx.base.Timestamp)
-		c.ctx.key, c.of.inKey = *rows.Key(), true
-		if err := f(c.ctx); err != nil {
-			failed = c.ctx.op.AtKey(err)
-		}
-		c.of.inKey = false
-		return failed == nil
-	})
-	return cmp.Or(failed, err)
+	return c.ctx.process.ForEachKey(s.Name(), func() error { return f(c.ctx) })
 }

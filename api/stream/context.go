@@ -95,14 +95,6 @@ func (c *RuntimeContext) ForwardLatency(m *operator.LatencyMarker) {
 	}
 }
 
-// emitted is the counter of what the operator sends to its main output.
-func (c *RuntimeContext) emitted() *operator.Counter {
-	if c.op.Emitted == nil {
-		c.op.Emitted = new(operator.Counter)
-	}
-	return c.op.Emitted
-}
-
 // Metrics registers metrics of the operator in this subtask, to be seen in the dashboard, over REST and in Prometheus
 // as flink_taskmanager_job_task_operator_<name>:
 //

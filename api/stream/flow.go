@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"github.com/flink-go/flink-go/api/stream/state"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/operators"
@@ -48,6 +49,20 @@ func (f *flow) made() *node { return f.parts[0].node }
 func (f *flow) requireFunction(verb string, function any) {
 	if isNil(function) {
 		f.env.fault("%s: the function is nil", verb)
+	}
+}
+
+// checkStates reports what is wrong with the keyed states of a built-in operator.
+func (f *flow) checkStates(verb string, states ...state.Descriptor) {
+	scope := operators.TrialScope(f.key)
+	if scope == nil {
+		return
+	}
+	for _, s := range states {
+		if err := s.Bind(scope); err != nil {
+			f.env.fault("%s: %v", verb, err)
+			return // they have the same options
+		}
 	}
 }
 
@@ -110,7 +125,7 @@ func (f *flow) transform(spec operators.Spec) *flow {
 		}
 		return operators.Instance(b, o), nil
 	})
-	n.Emission, n.emits, n.sides = operator.EmissionCounted, spec.Emits, new([]sideTag)
+	n.Emission, n.emits, n.order, n.sides = operator.EmissionCounted, spec.Emits, spec.Order, new([]sideTag)
 	if spec.Alongside && len(f.parts) == 1 {
 		n.Parallelism = f.made().Parallelism
 	}

@@ -110,6 +110,12 @@ func (k *Keyed[K, T]) Sum[N Number](number func(T) N, when ...When) *Stream[Pair
 // Reduce is the function Reduce.
 func (k *Keyed[K, T]) Reduce(f func(sum, v T) T, when ...When) *Stream[T] { return Reduce(k, f, when...) }
 
+// MinBy is the function MinBy.
+func (k *Keyed[K, T]) MinBy[V cmp.Ordered](value func(T) V, when ...When) *Stream[T] { return MinBy(k, value, when...) }
+
+// MaxBy is the function MaxBy.
+func (k *Keyed[K, T]) MaxBy[V cmp.Ordered](value func(T) V, when ...When) *Stream[T] { return MaxBy(k, value, when...) }
+
 // Distinct is the function Distinct.
 func (k *Keyed[K, T]) Distinct(options ...state.Option) *Stream[T] { return Distinct(k, options...) }
 

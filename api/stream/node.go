@@ -28,7 +28,8 @@ type node struct {
 	inputs    []operators.Input
 	outputs   []*operators.Type
 	emits     operators.Ownership // of the main output
-	unbounded bool                // a source that does not end by itself
+	order     operators.InputOrder
+	unbounded bool // a source that does not end by itself
 
 	onError *ErrorPolicy // nil: that of the Env
 	inFront *node        // an operator of the same verb that shares the policy; nil: none
@@ -37,6 +38,7 @@ type node struct {
 // add appends a node for the verb that the program called.
 func (e *Env) add(kind graph.NodeKind, verb, name string) *node {
 	n := &node{env: e, StreamNode: graph.StreamNode{Index: len(e.nodes), Kind: kind, Verb: verb, Name: name, Position: position()}}
+	n.order = operators.AnyOrder
 	e.nodes = append(e.nodes, n)
 	return n
 }

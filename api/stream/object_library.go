@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"github.com/flink-go/flink-go/api/stream/state"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/operators"
@@ -11,9 +12,13 @@ import (
 // IsNil tells whether an interface value holds nothing or a nil pointer, function or map.
 func IsNil(f any) bool { return isNil(f) }
 
-// CloneObject returns the copy of a function object that a subtask works on: a shallow one of the struct that f points
-// to. What is no pointer to a struct is returned as it is.
-func CloneObject[F any](f F) F { return clone(f) }
+// CloneObject returns the copy of a function object that a subtask works on. The struct, or the one that f points to,
+// is copied with its maps and slices. What its pointers, interfaces and channels refer to stays shared within the
+// process, and so do the maps and slices of a struct that has a pointer to a lock. Other values are returned unchanged.
+func CloneObject[F any](f F) F {
+	copied, _ := operators.CloneObject(f).(F) // a nil interface stays nil
+	return copied
+}
 
 // OpenObject opens an object that is an Opener.
 func OpenObject(ctx *RuntimeContext, object any) error {
@@ -59,3 +64,5 @@ func (h hooks) Completed(checkpoint int64, object any) error {
 }
 
 func (h hooks) Close(object any) error { return CloseObject(h.ctx, object) }
+
+func (h hooks) OperatorState() *state.Operator { return h.ctx.OperatorState() }

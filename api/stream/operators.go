@@ -1,18 +1,6 @@
 package stream
 
-import (
-	"github.com/flink-go/flink-go/graph/operator"
-	"github.com/flink-go/flink-go/internal/operators"
-)
-
-// pass hands on what is not a record.
-type pass[U any] struct{ out operator.Node[U] }
-
-func (p *pass[U]) Watermark(ts int64) { p.out.Watermark(ts) }
-
-func (p *pass[U]) Idle() { p.out.Idle() }
-
-func (p *pass[U]) End() { p.out.End() }
+import "github.com/flink-go/flink-go/internal/operators"
 
 // user marks the operator whose user code runs, see operator.Context.Active.
 type user struct {

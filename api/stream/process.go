@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"reflect"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream/state"
@@ -9,7 +10,7 @@ import (
 )
 
 // Processor is a function with everything: error, side outputs, the key, state, timers, and fields of its own. Each
-// subtask works on a shallow copy of the object that the program gave. A Processor may also be an Opener, an
+// subtask works on its own copy of the object, see CloneObject. A Processor may also be an Opener, an
 // io.Closer, and have any of
 //
 //	State() []state.Descriptor
@@ -40,11 +41,10 @@ func (s *Stream[T]) keyed() *Keyed[NoKey, T] { return &Keyed[NoKey, T]{stream: s
 // during the call only.
 type Context[K comparable, U any] struct {
 	*RuntimeContext
-	base   *operators.Base
-	out    U // scratch of Emit
-	key    K
-	rows   *keyed.Rows[K] // nil: neither state nor timers
-	timers timerSet
+	base    *operators.Base
+	out     U // scratch of Emit
+	key     K
+	process *operators.Process
 }
 
 // Key is the key of the record or timer; the zero key where there is none, as in Finish.
@@ -61,9 +61,7 @@ func (c *Context[K, U]) Timestamp() int64 { return c.base.Timestamp }
 
 // EventTime is Timestamp as a time. A record that has none fails the attempt.
 func (c *Context[K, U]) EventTime() time.Time {
-	if c.base.Timestamp == NoTimestamp {
-		c.fail(c.op.AtKey(errNoEventTime))
-	}
+	c.base.RequireEventTime()
 	return time.UnixMilli(c.base.Timestamp)
 }
 
@@ -72,61 +70,80 @@ func (c *Context[K, U]) EventTime() time.Time {
 func (c *Context[K, U]) Watermark() int64 { return c.base.CurrentWatermark }
 
 // Scope is the keyed state of the operator in this subtask, for the handles of package state; nil if it has none.
-func (c *Context[K, U]) Scope() *keyed.Scope {
-	if c.rows != nil {
-		return &c.rows.Scope
-	}
-	if _, unkeyed := any(c.key).(NoKey); unkeyed {
-		return nil
-	}
-	return new(keyed.Scope) // in which a handle finds that it was not declared
-}
+func (c *Context[K, U]) Scope() *keyed.Scope { return c.process.Scope() }
 
 func (c *Context[K, U]) outputs() *operators.Base { return c.base }
 
 // Process runs an object on each record of a stream, or of a keyed stream.
 func Process[K comparable, T, U any](in Input[K, T], p Processor[K, T, U]) *Stream[U] {
-	out := Transform(in, "Process", func(s *Setup[K, U], key func(*T) K) (Operator[T], error) {
-		o := &processOperator[K, T, U]{p: clone(p), key: key}
-		o.object = newObject(s, o.p)
-		return o, nil
+	return process(in.flow(), operators.Spec{Verb: "Process"}, p, func(ctx *Context[K, U], f *operators.ProcessFunction) {
+		p := f.Object.(Processor[K, T, U])
+		f.First = func(v any) error { return p.Process(ctx, *v.(*T)) }
 	})
-	declare[K, U](out.flow().made(), p, in.keyed().key != nil)
-	return out
 }
 
 // ProcessFunc is Process for a function, with the state that it uses.
 func ProcessFunc[K comparable, T, U any](in Input[K, T], f func(ctx *Context[K, U], v T) error, states ...state.Descriptor) *Stream[U] {
-	if f == nil {
-		return Process(in, Processor[K, T, U](nil))
+	var object any // stays nil for a nil function, which is a fault
+	if f != nil {
+		object = stateList(states)
 	}
-	return Process(in, Processor[K, T, U](processorFunc[K, T, U]{f, states}))
-}
-
-type processorFunc[K comparable, T, U any] struct {
-	f      func(ctx *Context[K, U], v T) error
-	states []state.Descriptor
-}
-
-func (p processorFunc[K, T, U]) Process(ctx *Context[K, U], v T) error { return p.f(ctx, v) }
-
-func (p processorFunc[K, T, U]) State() []state.Descriptor { return p.states }
-
-type processOperator[K comparable, T, U any] struct {
-	*object[K, U]
-	p   Processor[K, T, U]
-	key func(*T) K // nil: no key
-}
-
-func (n *processOperator[K, T, U]) Record(v *T, ts int64) {
-	n.begin(ts)
-	if n.key != nil {
-		n.ctx.key = n.key(v)
-		n.enterKey()
+	bind := func(ctx *Context[K, U], to *operators.ProcessFunction) {
+		to.First = func(v any) error { return f(ctx, *v.(*T)) }
 	}
-	n.done(n.p.Process(n.ctx, *v))
+	return process(in.flow(), operators.Spec{Verb: "Process"}, object, bind)
+}
+
+// stateList is the function object of ProcessFunc.
+type stateList []state.Descriptor
+
+func (l stateList) State() []state.Descriptor { return l }
+
+// The optional methods of a process function that take its Context.
+type (
+	finisher[K comparable, U any] interface {
+		Finish(ctx *Context[K, U]) error
+	}
+	eventTimerHandler[K comparable, U any] interface {
+		OnTimer(ctx *Context[K, U], at time.Time) error
+	}
+	processingTimerHandler[K comparable, U any] interface {
+		OnProcessingTimer(ctx *Context[K, U], at time.Time) error
+	}
+)
+
+// process adds the operator of a function object. bind sets the callbacks for records in each subtask.
+func process[K comparable, U any](
+	in *flow, spec operators.Spec, object any, bind func(*Context[K, U], *operators.ProcessFunction),
+) *Stream[U] {
+	spec.Output = operators.TypeOf[U]()
+	spec.New = func(b *operators.Base) (operators.Operator, error) {
+		ctx := newContext[K, U](b)
+		ctx.process.Function = optionalCallbacks(ctx, operators.CloneObject(object))
+		bind(ctx, &ctx.process.Function)
+		return ctx.process, nil
+	}
+	out := in.transform(spec)
+	out.made().checkObject(optionalCallbacks[K, U](nil, object), reflect.TypeFor[K]())
+	return (*Stream[U])(out)
+}
+
+func optionalCallbacks[K comparable, U any](ctx *Context[K, U], object any) operators.ProcessFunction {
+	f := operators.ProcessFunction{Object: object}
+	if o, ok := object.(eventTimerHandler[K, U]); ok {
+		f.OnTimer = func(at time.Time) error { return o.OnTimer(ctx, at) }
+	}
+	if o, ok := object.(processingTimerHandler[K, U]); ok {
+		f.OnProcessingTimer = func(at time.Time) error { return o.OnProcessingTimer(ctx, at) }
+	}
+	if o, ok := object.(finisher[K, U]); ok {
+		f.Finish = func() error { return o.Finish(ctx) }
+	}
+	return f
 }
 
 func newContext[K comparable, U any](b *operators.Base) *Context[K, U] {
-	return &Context[K, U]{RuntimeContext: b.Runtime.(*RuntimeContext), base: b}
+	c := &Context[K, U]{RuntimeContext: b.Runtime.(*RuntimeContext), base: b}
+	c.process = operators.NewProcess(b, &c.key)
+	return c
 }

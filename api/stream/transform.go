@@ -77,7 +77,7 @@ func Transform[K comparable, T, U any](in Input[K, T], verb string, make func(s 
 		o, err := make(newSetup[K, U](b), in.keyed().key)
 		return operator.Instance{Inputs: []any{o}, Lifecycle: o}, err
 	})
-	n.sides = new([]sideTag)
+	n.sides, n.order = new([]sideTag), operators.TimeOrder
 	return newStream[U](n)
 }
 
@@ -97,7 +97,7 @@ func Transform2[K comparable, A, B, U any](c *Connected[K, A, B], verb string, m
 		return instance, nil
 	}
 	n := c.first.flow().consume(graph.Transform, verb, c.second.flow(), create)
-	n.sides = new([]sideTag)
+	n.sides, n.order = new([]sideTag), operators.TimeOrder
 	return newStream[U](n)
 }
 

@@ -91,7 +91,8 @@ var layers = map[string][]string{
 	"api/job": {"core", "conf", "graph", "rpc", "rpc/proto", "api/stream", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage",
 		"runtime/state/pebble", "runtime/task", "runtime/worker"},
 
-	"internal/operators": {"core", "graph/operator", "graph/snapshot", "internal/drops", "internal/records"},
+	"internal/operators": {"core", "graph/operator", "graph/snapshot", "internal/drops", "internal/records", "internal/state",
+		"api/stream/state"},
 
 	"formats/":    {},
 	"connectors/": {"core", "formats/", "graph/operator", "api/stream", "api/stream/state", "connectors/internal/"},

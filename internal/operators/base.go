@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/flink-go/flink-go/api/stream/state"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/rawmem"
@@ -54,6 +55,7 @@ type Hooks interface {
 	Snapshot(w snapshot.Writer, b *operator.Barrier, object any) error
 	Completed(checkpoint int64, object any) error
 	Close(object any) error
+	OperatorState() *state.Operator
 }
 
 // NewBase returns a Base without outputs.

@@ -1,6 +1,7 @@
 package operators
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 	"slices"
@@ -68,5 +69,12 @@ func PanicStack() string {
 		if !more {
 			return strings.TrimSuffix(b.String(), "\n")
 		}
+	}
+}
+
+// failIfCanceled ends a long loop of an attempt that must end.
+func failIfCanceled(task operator.Task) {
+	if ctx := task.Context(); ctx.Err() != nil {
+		task.Fail(context.Cause(ctx))
 	}
 }

@@ -31,6 +31,7 @@ type Spec struct {
 	Second Stream // nil if the operator has one input
 	Output *Type
 	Emits  Ownership
+	Order  InputOrder
 	// Alongside takes over the parallelism of the upstream operator, so that the two can be chained.
 	Alongside bool
 	// InFront extends the error policy and the dead letters to the upstream operator.
@@ -38,6 +39,16 @@ type Spec struct {
 	// New makes the operator of one subtask.
 	New func(b *Base) (Operator, error)
 }
+
+// InputOrder is the order in which an operator needs merged streams in batch mode.
+type InputOrder uint8
+
+// The input orders.
+const (
+	TimeOrder   InputOrder = iota // by event time; at equal times the second input goes first
+	SecondFirst                   // all of the second input, then the first, each by event time
+	AnyOrder                      // the set of results does not depend on the order
+)
 
 // Operator is an operator in one subtask. It is also a Receiver or a TwoInputs, and may have the optional methods of an
 // operator.Lifecycle.

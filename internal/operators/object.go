@@ -1,0 +1,44 @@
+package operators
+
+import (
+	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/graph/snapshot"
+)
+
+// objectOperator is embedded by the operators that run a function object. It calls the object's life cycle methods.
+type objectOperator struct {
+	keyedOperator
+	object any // may be nil
+}
+
+// Open implements operator.Lifecycle.
+func (n *objectOperator) Open() error {
+	if err := n.keyedOperator.Open(); err != nil {
+		return err
+	}
+	return n.Hooks.Open(n.object)
+}
+
+// Declare implements operator.Declarer. Of the object's methods, only State is called.
+func (n *objectOperator) Declare(w snapshot.Writer) error {
+	if err := n.Open(); err != nil {
+		return err
+	}
+	return n.Hooks.Snapshot(w, nil, nil)
+}
+
+// Snapshot implements operator.Snapshotter.
+func (n *objectOperator) Snapshot(w snapshot.Writer, b *operator.Barrier) error {
+	return n.Hooks.Snapshot(w, b, n.object)
+}
+
+// CheckpointCompleted implements operator.Committer.
+func (n *objectOperator) CheckpointCompleted(checkpoint int64) error {
+	return n.Hooks.Completed(checkpoint, n.object)
+}
+
+// Uncommitted implements operator.Committer.
+func (n *objectOperator) Uncommitted() bool { return false }
+
+// Close implements operator.Lifecycle.
+func (n *objectOperator) Close() error { return n.Hooks.Close(n.object) }
