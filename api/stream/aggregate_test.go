@@ -2,6 +2,7 @@ package stream_test
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -51,4 +52,19 @@ func TestResultsShareNothingWithAccumulators(t *testing.T) {
 	wantSame(t, aggregated, "map[a:1]", "map[a:2]", "map[a:3]")
 	wantSame(t, reduced, "map[a:1]", "map[a:2]", "map[a:3]")
 	wantSame(t, records, "map[a:1]", "map[a:1]", "map[a:1]")
+}
+
+func TestMinByAndMaxBy(t *testing.T) {
+	values := []float64{math.NaN(), 2, 2, math.NaN(), 1, 3, 1, 3}
+	value := func(i int) float64 { return values[i] }
+	var least, most, final []int
+	run(t, func(env *stream.Env) {
+		indexes := stream.KeyBy(from(env, 0, 1, 2, 3, 4, 5, 6, 7), func(int) int { return 0 })
+		collect(stream.MinBy(indexes, value), &least)
+		collect(stream.MaxBy(indexes, value), &most)
+		collect(stream.MaxBy(indexes, value, stream.AtEnd), &final)
+	})
+	if got, want := fmt.Sprint(least, most, final), "[0 1 1 1 4 4 4 4] [0 1 1 1 1 5 5 5] [5]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }

@@ -112,7 +112,8 @@ const (
 
 // RuntimeMode chooses between Streaming, the default, and Batch, in which keyed aggregates that say nothing else emit
 // final values only, as Flink documents it. Both exchange records as they come; an aggregate over an unbounded source
-// emits nothing in Batch.
+// emits nothing in Batch. Where Batch merges bounded streams, by Union or in an operator with two inputs, it sorts
+// their records by event time, so that no result depends on which input is faster.
 func (e *Env) RuntimeMode(m RuntimeMode) *Env {
 	if m != Streaming && m != Batch {
 		e.fault("runtime mode %q: want %s or %s", m, Streaming, Batch)
@@ -194,8 +195,9 @@ func ExponentialDelay(initial, limit time.Duration) RestartStrategy {
 func (e *Env) StreamGraph() (*graph.StreamGraph, error) {
 	sg := &graph.StreamGraph{Name: e.name, Config: e.config}
 	faults := e.faults
-	for _, n := range e.nodes {
-		n.complete()
+	sorted := e.sortedInputs()
+	for i, n := range e.nodes {
+		n.complete(sorted[i])
 		sg.Nodes = append(sg.Nodes, &n.StreamNode)
 		if n.only > 0 && n.Parallelism != n.only {
 			faults = append(faults, graph.Fault{Position: n.Position,

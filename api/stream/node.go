@@ -6,6 +6,7 @@ import (
 	"path"
 	"reflect"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -72,7 +73,8 @@ func link[T any](n *node, _ int, s *Stream[T]) { n.link(s.flow()) }
 // link makes f the next input of n.
 func (n *node) link(f *flow) {
 	input := len(n.inputs)
-	n.inputs = append(n.inputs, operators.Input{Type: f.typ, Key: f.key})
+	broadcast := !slices.ContainsFunc(f.parts, func(p part) bool { return p.strategy != graph.Broadcast })
+	n.inputs = append(n.inputs, operators.Input{Type: f.typ, Key: f.key, Broadcast: broadcast})
 	for _, p := range f.parts {
 		if p.node.env != n.env {
 			n.fault("%s: the input belongs to another Env", n.Verb)
@@ -104,8 +106,11 @@ func (n *node) newBase(op *operator.Context, outs []any) (*operators.Base, error
 }
 
 // complete wraps the factory of n in what depends on the whole program.
-func (n *node) complete() {
+func (n *node) complete(sorted bool) {
 	n.applyErrorPolicy()
+	if sorted {
+		n.New = operators.Sorted(n.New, n.inputs, n.order)
+	}
 	n.New = operators.Isolated(n.New, n.outputs, n.emits, n.env.config.ObjectReuse)
 }
 

@@ -94,6 +94,7 @@ func From[T any](env *Env, src Source[T]) *Stream[T] {
 	n := env.add(graph.Source, "From", name)
 	n.Coordinated, n.Provisional = src.Enumerate != nil, src.Provisional
 	n.Topic, n.Unrepeatable, n.Emission = src.Topic, src.Unrepeatable, operator.EmissionOne
+	n.unbounded = !src.Bounded
 	switch {
 	case src.Enumerate == nil && src.Open == nil:
 		n.fault("source %q has neither Open nor Enumerate", name)

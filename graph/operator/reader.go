@@ -28,6 +28,7 @@ type reader struct {
 	scratch  []byte // a frame for a checkpoint
 
 	interrupt *Interrupt
+	advancing bool // see DeliversWatermark
 
 	local, remote *Traffic
 }
@@ -168,6 +169,9 @@ func (r *reader) frame(c int32, f *Frame) (done bool, err error) {
 			}
 			ts, p = int64(binary.LittleEndian.Uint64(p)), p[8:]
 		}
+		if r.typ.record.Copier != nil {
+			r.typ.record.Zero(r.slot) // a type's own decoder may reuse the memory of the previous record
+		}
 		n, err := r.codec.Decode(p, r.slot)
 		if err != nil {
 			return true, fmt.Errorf("channel %d: record %d of %d: %w", c, i, h.Records, err)
@@ -227,8 +231,13 @@ func (r *reader) markAt(c int32, marks []byte) []byte {
 // advance tells the Node the input's new watermark.
 func (r *reader) advance() {
 	r.shown.Store(r.valve.now)
+	r.advancing = true
 	r.node.Watermark(r.valve.now)
+	r.advancing = false
 }
+
+// DeliversWatermark reports whether the Node is working on a watermark. Encode may be called meanwhile.
+func (r *reader) DeliversWatermark() bool { return r.advancing }
 
 func (r *reader) mark(c int32, ts int64) {
 	if ts == idleMark {

@@ -44,7 +44,8 @@ type Base struct {
 // Input describes an input of an operator.
 type Input struct {
 	*Type
-	Key         *Key         // nil if it is not keyed
+	Key         *Key // nil if it is not keyed
+	Broadcast   bool
 	DeadLetters *DeadLetters // nil if the program does not read them
 }
 

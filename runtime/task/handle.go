@@ -93,7 +93,9 @@ func (h handle) At(at time.Time, fn func()) (stop func()) {
 func (t *Task) fire(now time.Duration) {
 	last := t.timerSeq
 	for len(t.timers) > 0 && t.timers[0].at <= now && t.timers[0].seq <= last {
+		t.firing = true
 		heap.Pop(&t.timers).(*timer).fn()
+		t.firing = false
 	}
 }
 

@@ -176,17 +176,7 @@ func (t *Task) act(actions []func()) {
 
 // between is what happens between two batches: mailbox, timers, and the flush of a task that is always busy.
 func (t *Task) between() {
-	if t.gate.Urgent() || t.ending.Load() {
-		t.act(t.gate.Actions())
-		t.events()
-		if t.ckpt.halted != 0 {
-			return // nothing may be emitted any more
-		}
-	}
-	if t.ckpt.capture != nil {
-		t.capturing()
-	}
-	if t.room(); t.ckpt.halted != 0 {
+	if t.attend(); t.ckpt.halted != 0 {
 		return
 	}
 	now := t.elapsed()
@@ -200,6 +190,21 @@ func (t *Task) between() {
 	if t.flush.busy >= 0 && now-t.flush.last >= t.flush.busy {
 		t.flushOutputs(now)
 	}
+}
+
+// attend runs the mailbox, advances a snapshot and waits for room in the outputs.
+func (t *Task) attend() {
+	if t.gate.Urgent() || t.ending.Load() {
+		t.act(t.gate.Actions())
+		t.events()
+		if t.ckpt.halted != 0 {
+			return // nothing may be emitted any more
+		}
+	}
+	if t.ckpt.capture != nil {
+		t.capturing()
+	}
+	t.room()
 }
 
 // room waits until no output is full, or nothing more may be emitted. Actions run meanwhile.
@@ -314,7 +319,8 @@ func (t *Task) prepare(at time.Time) (end time.Time, ok bool) {
 	if len(t.timers) > 0 {
 		until = min(until, t.timers[0].at)
 	}
-	if !t.ckpt.yielding && t.capturing() || until <= t.elapsed() {
+	// A checkpoint between two timers takes messages out of the gate.
+	if !t.ckpt.yielding && (t.at < len(t.inbox) || t.capturing()) || until <= t.elapsed() {
 		return time.Time{}, false
 	}
 	if until != never {

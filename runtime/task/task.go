@@ -84,6 +84,7 @@ type Task struct {
 	throttles []func() bool
 	timers    timerQueue
 	timerSeq  uint64
+	firing    bool                        // one of the timers runs
 	latencies map[way]*operator.Histogram // of markers that have come
 	flush     flushPolicy
 	start     time.Time
@@ -359,6 +360,7 @@ func (t *Task) work() error {
 	if t.ckpt.passes {
 		t.pass()
 	} else {
+		t.watchTimers()
 		t.resumeWatermarks()
 		t.flyOn()
 		if t.source != nil && t.cfg.Latency.Interval > 0 {

@@ -1,0 +1,49 @@
+package task
+
+import (
+	"slices"
+	"time"
+
+	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/frame"
+)
+
+// watchTimers keeps the task responsive while an operator fires many timers at once.
+func (t *Task) watchTimers() {
+	for i, n := range t.nodes {
+		switch timers := n.context.Keyed(); {
+		case timers == nil:
+		case i == 0:
+			timers.BetweenTimers(t.betweenTimers)
+		default: // no checkpoint: an upstream operator may be in the middle of a record
+			timers.BetweenTimers(func() { t.act(nil) })
+		}
+	}
+}
+
+// betweenTimers serves cancellation, the mailbox and checkpoints between two timers of the head operator. A checkpoint
+// taken here has the input's watermark and the remaining timers, which therefore fire when it is restored.
+func (t *Task) betweenTimers() {
+	if t.ending.Load() {
+		t.unwind(nil)
+	}
+	capture := t.ckpt.capture
+	due := t.gate.Urgent() || capture != nil && time.Since(capture.wrote) >= maxCapture
+	if due && t.mayInterruptTimers() {
+		t.attend()
+		t.active = 0
+	}
+}
+
+// mayInterruptTimers reports whether a snapshot would be consistent with the position in the input.
+func (t *Task) mayInterruptTimers() bool {
+	c := &t.ckpt
+	ending := c.drained || c.over || c.halted != 0 || c.begun != nil && c.begun.Kind == frame.End
+	if ending || c.yielding || len(t.chained) > 0 {
+		return false
+	}
+	return t.firing || slices.ContainsFunc(t.inputs, func(in operator.Input) bool {
+		w, ok := in.(interface{ DeliversWatermark() bool })
+		return ok && w.DeliversWatermark()
+	})
+}
