@@ -14,25 +14,26 @@
 //
 // # Ownership of records
 //
-// Object reuse is always on. A record that is handed to a function by pointer (the Ref forms, Writer.Write) is valid
-// during the call only, and so is a record that a function was given by value as far as slices, maps and pointers
-// inside it go: they may be overwritten when the function has returned, unless the type's documentation says
-// otherwise. To keep a record, copy it; strings are safe to keep, but strings.Clone a short one that stays for long,
-// because it may hold a whole network frame in memory. A function may change the record that it was given by
-// pointer; a stream with several consumers gives each that may its own copy.
+// Records are values. A function may change and keep the record that it gets, with its slices, maps and pointers, and
+// may reuse the memory of a record once it has emitted it. The runtime makes the deep copies that this takes; types made
+// of numbers, strings and times need none. Env.ObjectReuse turns them off within a chain.
+//
+// The pointer that a Ref form or Writer.Write gets is valid during the call only. Key selectors, partitioners, timestamp
+// functions and comparators must neither change nor keep a record. Use strings.Clone on a short string that you keep for
+// long, because it may hold a whole network frame in memory.
 //
 // # Functions and subtasks
 //
 // A function runs in every subtask of its operator, each on the goroutine of its task; what it captures is shared by
 // the subtasks of one process and must be read-only or synchronized. Work that needs fields of its own is an object
-// (Processor, RichParallelSinkFunction ...): each subtask works on its own shallow copy of the object that the
-// program gave, made before Open, so maps and slices are made in Open.
+// (Processor, RichParallelSinkFunction ...): each subtask works on its own copy, made before Open. CloneObject says
+// what is copied; the copy of a sink is shallow.
 //
 // # Reading order
 //
 // env.go (Env and its settings), stream.go (Stream, its settings and the exchange verbs), verbs.go, keyed.go,
 // process.go with object.go and timers.go, connect.go, broadcast.go, policy.go (records that fail), source.go and
 // sink.go (what connectors implement), context.go and accumulator.go (what functions see at run time), transform.go
-// and library.go (for libraries of operators). The package is used by one goroutine while the graph is built;
-// operators then run on the goroutine of their task.
+// and library.go (for libraries of operators). The package is used by one goroutine while the graph is built; the
+// operators, which are in internal/operators, then run on the goroutine of their task.
 package stream

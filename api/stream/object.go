@@ -122,6 +122,3 @@ func isNil(f any) bool {
 		return false
 	}
 }
-
-// clone is CloneObject.
-func clone[F any](f F) F { return CloneObject(f) }

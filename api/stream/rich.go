@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"sync"
+
+	"github.com/flink-go/flink-go/internal/operators"
 )
 
 // RichParallelSinkFunction is a sink as an object with fields (S-019 to S-025). Each subtask works on a shallow copy
@@ -21,7 +23,7 @@ type RichParallelSinkFunction[T any] interface {
 // methods of a Writer: Flush, Finish, those of Transactional, CheckpointedFunction and CheckpointListener.
 func RichSink[T any](f RichParallelSinkFunction[T]) Sink[T] {
 	return func(ctx *RuntimeContext) (Writer[T], error) {
-		w := richWriter[T]{clone(f)}
+		w := richWriter[T]{operators.CloneSink(f).(RichParallelSinkFunction[T])}
 		if err := w.f.Open(ctx); err != nil {
 			return nil, err
 		}
@@ -52,7 +54,7 @@ func (w richWriter[T]) Close() error { return w.f.Close() }
 func (w richWriter[T]) object() any { return w.f }
 
 // RichParallelSourceFunction is a source as an object that pushes records from a goroutine of its own. Each subtask
-// works on a shallow copy of the object that the program gave. One that is a CheckpointedFunction too can go on where it
+// works on its own copy of the object, see CloneObject. One that is a CheckpointedFunction too can go on where it
 // stood, see SourceContext.Locked; any other is run from its beginning after a failure.
 type RichParallelSourceFunction[T any] interface {
 	// Open runs on the task's goroutine before Run.
@@ -73,7 +75,7 @@ func RichSource[T any](name string, f RichParallelSourceFunction[T]) Source[T] {
 		unrepeatable = "it has no method SnapshotState"
 	}
 	return Source[T]{Name: name, Unrepeatable: unrepeatable, Open: func(ctx *RuntimeContext) (Reader[T], error) {
-		r := &pushReader[T]{f: clone(f), ctx: ctx}
+		r := &pushReader[T]{f: CloneObject(f), ctx: ctx}
 		r.room.L = &r.mu
 		if err := r.f.Open(ctx); err != nil {
 			return nil, err
