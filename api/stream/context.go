@@ -15,9 +15,9 @@ import (
 // RuntimeContext is what a function, reader or writer knows at run time about its subtask and the job. Unless said
 // otherwise its methods are called on the task's goroutine.
 type RuntimeContext struct {
-	op       *operator.Context
-	states   *state.Operator    // nil: none yet
-	restored *restoredPositions // of an uncoordinated source; nil: none
+	op     *operator.Context
+	states *state.Operator // nil: none yet
+	source *sourceContext  // nil: the operator is no source
 }
 
 func newRuntimeContext(op *operator.Context) *RuntimeContext {

@@ -1,12 +1,15 @@
 package stream
 
 import (
-	"math"
+	"errors"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/operators"
+	"github.com/flink-go/flink-go/internal/sources"
 )
 
 // DefaultIdle is how long a split may be silent before it no longer holds back event time, unless set by
@@ -17,16 +20,24 @@ const DefaultIdle = time.Minute
 // TimestampsMillis or SourceTime; its methods return a changed copy. As it is, event time never goes back within a
 // split: the watermark follows the latest record.
 type WatermarkStrategy[T any] struct {
-	made      bool           // by one of the functions that make strategies
-	millis    func(*T) int64 // nil: the source's own
-	delay     int64          // milliseconds by which records may be out of order
-	delayed   bool
-	generator func() WatermarkGenerator[T] // nil: the latest record less delay
-	perRecord bool                         // the generator has nothing to do periodically
-	idle      time.Duration                // 0: never
-	group     string                       // of alignment, "" none
-	drift     int64                        // milliseconds
-	faults    []string
+	millis func(*T) int64 // nil: the source's own
+	rules  watermarkRules
+}
+
+// watermarkRules is the part of a WatermarkStrategy that does not depend on the record type.
+type watermarkRules struct {
+	sources.Strategy
+	made    bool // by one of the functions that make strategies
+	delayed bool // OutOfOrder was called
+	faults  []string
+}
+
+// require notes a fault unless ok, which it returns.
+func (r *watermarkRules) require(ok bool, format string, args ...any) bool {
+	if !ok {
+		r.faults = append(slices.Clip(r.faults), faultText(format, args...))
+	}
+	return ok
 }
 
 // WatermarkGenerator is an own rule for watermarks. Each split of a source has a generator, so that its fields are of
@@ -44,18 +55,13 @@ type WatermarkGenerator[T any] interface {
 }
 
 // WatermarkOutput takes what a WatermarkGenerator has to say about its split.
-type WatermarkOutput struct {
-	mark int64
-	idle bool
-}
+type WatermarkOutput sources.GeneratorOutput
 
 // Emit says that event time has come to watermark, in milliseconds since 1970.
-func (o *WatermarkOutput) Emit(watermark int64) {
-	o.mark = max(o.mark, min(watermark, operator.MaxWatermark-1))
-}
+func (o *WatermarkOutput) Emit(watermark int64) { (*sources.GeneratorOutput)(o).Emit(watermark) }
 
 // Idle says that the split does not hold back event time until its next record.
-func (o *WatermarkOutput) Idle() { o.idle = true }
+func (o *WatermarkOutput) Idle() { (*sources.GeneratorOutput)(o).Idle() }
 
 // Timestamps takes the event time of a record from the record.
 func Timestamps[T any](of func(T) time.Time) WatermarkStrategy[T] {
@@ -68,39 +74,43 @@ func Timestamps[T any](of func(T) time.Time) WatermarkStrategy[T] {
 // TimestampsMillis is Timestamps for records that hold milliseconds since 1970, and without a copy of the record.
 func TimestampsMillis[T any](of func(*T) int64) WatermarkStrategy[T] {
 	s := SourceTime[T]()
-	if s.millis = of; of == nil {
-		s.faults = []string{"the function that gives the timestamps is nil"}
-	}
+	s.millis, s.rules.SourceTime = of, false
+	s.rules.require(of != nil, "the function that gives the timestamps is nil")
 	return s
 }
 
 // SourceTime keeps the event time that the source gave the record, such as the time of a message in its log. A record
 // without one fails the attempt.
 func SourceTime[T any]() WatermarkStrategy[T] {
-	return WatermarkStrategy[T]{made: true, idle: DefaultIdle}
+	rules := watermarkRules{Strategy: sources.Strategy{SourceTime: true, Idle: DefaultIdle}, made: true}
+	return WatermarkStrategy[T]{rules: rules}
 }
 
 // OutOfOrder lets records come up to d later than the latest one: the watermark stays d and a millisecond behind it.
 func (s WatermarkStrategy[T]) OutOfOrder(d time.Duration) WatermarkStrategy[T] {
-	if d < 0 {
-		return s.fault("OutOfOrder(" + d.String() + "): want at least 0")
+	s.rules.delayed = s.rules.require(d >= 0, "OutOfOrder(%v): want at least 0", d)
+	s.rules.Delay = d.Milliseconds()
+	if d%time.Millisecond > 0 { // a part of a millisecond counts as one
+		s.rules.Delay++
 	}
-	// A part of a millisecond counts as one.
-	s.delay, s.delayed = int64(d/time.Millisecond), true
-	if d%time.Millisecond > 0 {
-		s.delay++
-	}
+	return s
+}
+
+// MaxAhead bounds how far one record may advance the watermark, so that a wrong timestamp does not make all later
+// records late. A record more than d ahead of the latest one of its split advances the watermark only when the next
+// record confirms the jump, and so does the first record. A record more than d ahead of the wall clock never does. All
+// records are still emitted with their own timestamps.
+func (s WatermarkStrategy[T]) MaxAhead(d time.Duration) WatermarkStrategy[T] {
+	s.rules.require(d >= time.Millisecond, "MaxAhead(%v): want at least 1ms", d)
+	s.rules.MaxAhead = d.Milliseconds()
 	return s
 }
 
 // Punctuated takes watermarks from records that carry them: f returns the watermark that follows v and whether there is
 // one.
 func (s WatermarkStrategy[T]) Punctuated(f func(v *T, ts int64) (watermark int64, ok bool)) WatermarkStrategy[T] {
-	if f == nil {
-		return s.fault("Punctuated: the function is nil")
-	}
-	s = s.Generator(func() WatermarkGenerator[T] { return punctuated[T](f) })
-	s.perRecord = true
+	s.rules.require(f != nil, "Punctuated: the function is nil")
+	s.rules.NewGenerator = func() sources.Generator { return sources.Generator{Typed: punctuated[T](f)} }
 	return s
 }
 
@@ -116,21 +126,25 @@ func (punctuated[T]) OnPeriodic(*WatermarkOutput) {}
 
 // Generator makes watermarks by an own rule: one generator for each split.
 func (s WatermarkStrategy[T]) Generator(generator func() WatermarkGenerator[T]) WatermarkStrategy[T] {
-	if generator == nil {
-		return s.fault("Generator: the function is nil")
-	}
-	s.generator, s.perRecord = generator, false
+	s.rules.require(generator != nil, "Generator: the function is nil")
+	s.rules.NewGenerator = func() sources.Generator { return periodicGenerator(generator()) }
 	return s
+}
+
+func periodicGenerator(g interface{ OnPeriodic(*WatermarkOutput) }) sources.Generator {
+	if IsNil(g) {
+		panic(errors.New("the function given to Generator returned nil: want a generator for each split"))
+	}
+	periodic := func(out *sources.GeneratorOutput) { g.OnPeriodic((*WatermarkOutput)(out)) }
+	return sources.Generator{Typed: g, Periodic: periodic}
 }
 
 // Idle sets how long a split may be silent before it no longer holds back event time; 0: it holds it back for ever.
 // Time that the split could not be read, because what follows is slow or because it is ahead of its group, does not
 // count. Records of a split that wakes behind the watermark are late.
 func (s WatermarkStrategy[T]) Idle(after time.Duration) WatermarkStrategy[T] {
-	if after < 0 {
-		return s.fault("Idle(" + after.String() + "): want at least 0")
-	}
-	s.idle = after
+	s.rules.require(after >= 0, "Idle(%v): want at least 0", after)
+	s.rules.Idle = after
 	return s
 }
 
@@ -138,27 +152,10 @@ func (s WatermarkStrategy[T]) Idle(after time.Duration) WatermarkStrategy[T] {
 // all splits, in all subtasks, of all sources of the job that name the group. What joins a fast and a slow source then
 // keeps little of the fast one. Silent splits do not count once they are idle, nor do those that have ended.
 func (s WatermarkStrategy[T]) Align(group string, maxDrift time.Duration) WatermarkStrategy[T] {
-	switch {
-	case group == "":
-		return s.fault("Align: the group has no name")
-	case maxDrift < time.Millisecond:
-		return s.fault("Align(" + group + ", " + maxDrift.String() + "): want a drift of at least 1ms")
-	}
-	s.group, s.drift = group, maxDrift.Milliseconds()
+	s.rules.require(group != "", "Align: the group has no name")
+	s.rules.require(maxDrift >= time.Millisecond, "Align(%s, %v): want a drift of at least 1ms", group, maxDrift)
+	s.rules.Group, s.rules.Drift = group, maxDrift.Milliseconds()
 	return s
-}
-
-func (s WatermarkStrategy[T]) fault(text string) WatermarkStrategy[T] {
-	s.faults = append(slices.Clip(s.faults), text)
-	return s
-}
-
-// watermark is the built-in rule: what is complete when latest is the latest event time.
-func (s *WatermarkStrategy[T]) watermark(latest int64) int64 {
-	if latest <= math.MinInt64+s.delay+1 {
-		return NoTimestamp // there is nothing before it
-	}
-	return latest - s.delay - 1
 }
 
 // EventTime gives records their event time and the stream its watermarks.
@@ -166,73 +163,59 @@ func (s *WatermarkStrategy[T]) watermark(latest int64) int64 {
 // Directly after From it changes the source, as its settings do, and so for all who read it: there is a watermark for
 // each split, and that of a subtask is the least of its splits. Settings of what EventTime returns are then those of
 // the source. Anywhere else, and the second time, it is an operator: event time and watermarks from further up end
-// there.
+// there. While the operator is chained to the source, as after a Map or Filter, it also has a watermark for each split.
+// In another task it cannot tell splits apart, and holds the watermark back while a bounded source has several left.
 //
 // A watermark follows when event time has moved: at once when there is nothing more to read, but not more often than
 // Env.AutoWatermarkInterval says. In mode Batch there is only the last one, at the end: no record is late.
 func EventTime[T any](s *Stream[T], strategy WatermarkStrategy[T]) *Stream[T] {
-	for _, f := range strategy.faults {
-		s.env.fault("EventTime: %s", f)
-	}
-	if !strategy.made {
-		s.env.fault("EventTime: the strategy is empty: begin with Timestamps, TimestampsMillis or SourceTime")
-	}
-	if strategy.delayed && strategy.generator != nil {
-		s.env.fault("EventTime: OutOfOrder belongs to the built-in rule, the strategy has another: Punctuated or Generator")
-	}
-	if n := sourceOf(s); n != nil && n.eventTime == nil {
-		n.eventTime = &strategy
-		n.Coordinated = n.Coordinated || strategy.group != ""
+	rules, millis := &strategy.rules, strategy.millis
+	rules.check(s.env)
+	if n := sourceOf(s.parts); n != nil && n.source.strategy == nil {
+		n.source.strategy, n.source.millis = &rules.Strategy, millis
+		n.Coordinated = n.Coordinated || rules.Group != ""
 		return s
 	}
-	if strategy.group != "" {
+	if rules.Group != "" {
 		s.env.fault("EventTime: Align needs splits to stop: call EventTime directly after From")
 	}
-	n := s.env.add(graph.Transform, "EventTime", "EventTime")
+	n := s.env.add(graph.Transform, eventTimeVerb, eventTimeVerb)
 	link(n, 0, s)
-	env := s.env
-	n.New = func(ctx *operator.Context, outs []any) (operator.Instance, error) {
-		o := newEventTimeOperator(newRuntimeContext(ctx), &strategy, env.pace(), outs[0].(operator.Node[T]))
-		return operator.Instance{Inputs: []any{operator.Node[T](o)}, Lifecycle: o}, nil
+	n.emits = operators.Owned
+	for _, l := range upstreamOf(n).Links {
+		l.Assigners++
+	}
+	n.New = func(op *operator.Context, outs []any) (operator.Instance, error) {
+		ctx, out := newRuntimeContext(op), outs[0].(operator.Node[T])
+		host := ctx.sourceHost(reflect.TypeFor[T](), out, func(v any, ts int64) { out.Record(v.(*T), ts) })
+		assigner := sources.NewAssigner(host, &rules.Strategy, n.env.pace(), upstreamOf(n))
+		o := &eventTimeOperator[T]{user: ctx.user(), out: out, millis: millis, assigner: assigner}
+		return operator.Instance{Inputs: []any{operator.Node[T](o)}, Lifecycle: assigner}, nil
 	}
 	return newStream[T](n)
 }
 
-// sourceOf returns the source whose main output s is, as From returned it, or nil.
-func sourceOf[T any](s *Stream[T]) *node {
-	if len(s.parts) != 1 {
-		return nil
+// check reports the faults of the strategy.
+func (r *watermarkRules) check(env *Env) {
+	const builtIn = "%s belongs to the built-in rule, the strategy has another: Punctuated or Generator"
+	r.require(r.made, "the strategy is empty: begin with Timestamps, TimestampsMillis or SourceTime")
+	r.require(r.NewGenerator == nil || !r.delayed, builtIn, "OutOfOrder")
+	r.require(r.NewGenerator == nil || r.MaxAhead == 0, builtIn, "MaxAhead")
+	for _, f := range r.faults {
+		env.fault("EventTime: %s", f)
 	}
-	if p := s.parts[0]; p.node.Kind == graph.Source && p.output == 0 && p.strategy == "" {
-		return p.node
+}
+
+// sourceOf returns the source whose main output a stream is, as From returned it, or nil.
+func sourceOf(parts []part) *node {
+	if len(parts) == 1 && parts[0].node.source != nil && parts[0].output == 0 && parts[0].strategy == "" {
+		return parts[0].node
 	}
 	return nil
 }
 
-// pace says how often watermarks are sent.
-type pace struct {
-	busy    time.Duration // least time between two watermarks while there is more to read
-	waiting time.Duration // the same while there is not
-	poll    time.Duration // time between two calls of OnPeriodic while nothing comes
-	off     bool          // no periodic watermarks
-	batch   bool          // timestamps only
-}
-
-// Unless the program or the configuration says otherwise. While a source has more to read its records wait for each
-// other anyway, and a watermark costs each consumer something; when it has not, whoever waits for a result waits for
-// the watermark.
-const (
-	busyWatermarks    = 5 * time.Millisecond
-	waitingWatermarks = time.Millisecond
-	quietWatermarks   = 200 * time.Millisecond
-)
-
-func (e *Env) pace() pace {
-	p := pace{busy: busyWatermarks, waiting: waitingWatermarks, poll: quietWatermarks, batch: e.config.RuntimeMode == string(Batch)}
-	if i := e.watermarkInterval; i >= 0 {
-		p.busy, p.waiting, p.poll, p.off = i, i, i, i == 0
-	}
-	return p
+func (e *Env) pace() sources.Pace {
+	return sources.PaceOf(e.watermarkInterval, e.config.RuntimeMode == string(Batch))
 }
 
 // AutoWatermarkInterval sets the time between two watermarks of a source or EventTime, as pipeline.auto-watermark-interval

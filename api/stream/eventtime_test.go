@@ -541,22 +541,21 @@ func TestSourceTimeKeepsWhatTheSourceGave(t *testing.T) {
 	h.want("40 w39")
 }
 
-// A subtask of a bounded source reads one split after the other: what the last one left unsaid is for the next to say.
-func TestABoundedSourceDoesNotHurryBetweenItsSplits(t *testing.T) {
+// Any split that a bounded source is yet to assign could be the oldest.
+func TestABoundedSourceHoldsTheWatermarkUntilItHasAllSplits(t *testing.T) {
 	h := newTimed(t, stream.TimestampsMillis(tickTime), func(s *stream.Source[tick], _ *stream.Env) { s.Bounded = true })
 	h.assign("a")
-	h.splits["a"].put(100)
+	h.splits["a"].put(100, 200)
 	h.splits["a"].over = true
-	h.task.now = h.task.now.Add(time.Hour)
-	h.source.Poll(1)
-	h.out.take() // the first poll may say w99
-	h.splits["a"].put(200)
-	h.pass(time.Second)
-	h.want("200")
+	h.pass(time.Hour)
+	h.want("100 200")
 	h.assign("b")
 	h.splits["b"].put(150)
 	h.pass(time.Second)
-	h.want("150 w149")
+	h.want("150")
+	h.event(&pb.SourceEvent{Event: &pb.SourceEvent_NoMore{NoMore: &pb.NoMoreSplits{}}})
+	h.pass(time.Second)
+	h.want("w149")
 }
 
 // Flink: BATCH has only the watermark of the end.

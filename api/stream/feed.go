@@ -5,6 +5,8 @@ import (
 	"reflect"
 
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/serde"
+	"github.com/flink-go/flink-go/internal/sources"
 )
 
 // Feed puts records into one subtask of a source in the place of its readers: how streamtest tests a program. The
@@ -24,42 +26,36 @@ type Feed interface {
 
 // FeedSource returns the feed of a source that has not been opened. ok is false if it is not a source of this package.
 func FeedSource(s operator.Source) (f Feed, ok bool) {
-	fed, ok := s.(interface{ feed() Feed })
+	source, ok := s.(sourceOperator)
 	if !ok {
 		return nil, false
 	}
-	return fed.feed(), true
-}
-
-func (n *sourceOperator[T]) feed() Feed {
-	f := &feed[T]{n: n, mark: NoTimestamp}
-	n.src = Source[T]{Name: n.src.Name, Open: func(*RuntimeContext) (Reader[T], error) { return f, nil }}
-	if n.clock != nil {
-		n.clock.oneByOne = false
-	}
-	return f
+	fed := &feed{records: source.records, mark: NoTimestamp}
+	fed.time = source.Feed(fed)
+	return fed, true
 }
 
 // feed is the reader of a source that is fed.
-type feed[T any] struct {
-	n     *sourceOperator[T]
-	queue []fedRecord[T]
-	over  bool
-	mark  int64
+type feed struct {
+	records reflect.Type
+	time    sources.Feed
+	queue   []fedRecord
+	over    bool
+	mark    int64
 }
 
-type fedRecord[T any] struct {
-	v  T
+type fedRecord struct {
+	v  reflect.Value
 	ts int64
 }
 
-// Next implements Reader.
-func (f *feed[T]) Next(v *T) (int64, Status, error) {
+// next is Reader.Next; v is a pointer to a record.
+func (f *feed) next(v any) (int64, Status, error) {
 	switch {
 	case len(f.queue) > 0:
 		r := f.queue[0]
 		f.queue = f.queue[1:]
-		*v = r.v
+		reflect.ValueOf(v).Elem().Set(r.v)
 		return r.ts, Record, nil
 	case f.over:
 		return 0, End, nil
@@ -68,56 +64,33 @@ func (f *feed[T]) Next(v *T) (int64, Status, error) {
 	}
 }
 
-// Close implements Reader.
-func (f *feed[T]) Close() error { return nil }
+// Close implements sources.Reader.
+func (f *feed) Close() error { return nil }
 
 // Put implements Feed.
-func (f *feed[T]) Put(v any, ts int64) error {
-	r, ok := v.(T)
-	if !ok && v != nil {
-		return fmt.Errorf("its records are of type %s, not %T", reflect.TypeFor[T](), v)
+func (f *feed) Put(v any, ts int64) error {
+	record := reflect.New(f.records)
+	if v != nil {
+		if !reflect.TypeOf(v).AssignableTo(f.records) {
+			return fmt.Errorf("its records are of type %s, not %T", f.records, v)
+		}
+		record.Elem().Set(reflect.ValueOf(v))
+		serde.CopierOf(f.records).Unshare(record.Interface())
 	}
-	f.queue = append(f.queue, fedRecord[T]{r, ts})
+	f.queue = append(f.queue, fedRecord{record.Elem(), ts})
 	return nil
 }
 
 // Watermark implements Feed.
-func (f *feed[T]) Watermark(ts int64) {
-	if ts <= f.mark || f.over {
-		return
-	}
-	f.mark = ts
-	e := f.n.clock
-	if e == nil {
-		f.n.fed = ts
-		f.n.out.Watermark(ts)
-		return
-	}
-	if e.advance(); ts > e.now {
-		e.now = ts
-	}
-	if e.now > e.sent {
-		e.stir()
-		e.send()
+func (f *feed) Watermark(ts int64) {
+	if ts > f.mark && !f.over {
+		f.mark = ts
+		f.time.Watermark(ts)
 	}
 }
 
 // Idle implements Feed.
-func (f *feed[T]) Idle() {
-	e := f.n.clock
-	if e == nil {
-		f.n.out.Idle()
-		return
-	}
-	for _, c := range e.splits {
-		if !c.idle {
-			e.rest(c)
-		}
-	}
-	if !e.resting {
-		e.sleep()
-	}
-}
+func (f *feed) Idle() { f.time.Idle() }
 
 // End implements Feed.
-func (f *feed[T]) End() { f.over = true }
+func (f *feed) End() { f.over = true }

@@ -20,11 +20,10 @@ import (
 // node is a StreamNode while the program is built.
 type node struct {
 	graph.StreamNode
-	env  *Env
-	only int // the only parallelism at which it can run, 0 if any
-	// eventTime is the *WatermarkStrategy[T] of a source of T, nil if EventTime was not called on it.
-	eventTime any
-	sides     *[]sideTag // side outputs that the program reads; nil if the operator has none
+	env    *Env
+	only   int         // the only parallelism at which it can run, 0 if any
+	source *sourceNode // nil: it is no source
+	sides  *[]sideTag  // side outputs that the program reads; nil if the operator has none
 
 	inputs    []operators.Input
 	outputs   []*operators.Type

@@ -60,11 +60,3 @@ func (c *RuntimeContext) tellOfCheckpoint(e *pb.SourceEvent) {
 	}
 	c.op.Task.SendEvent(c.op.Operator, b)
 }
-
-// settle settles a checkpoint for a reader that has nothing more to read, and so nothing that could be taken back. It does nothing for
-// sources that are not Provisional.
-func (n *sourceOperator[T]) settle(checkpoint int64) {
-	if n.src.Provisional && checkpoint > 0 {
-		n.ctx.Settle(checkpoint)
-	}
-}

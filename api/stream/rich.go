@@ -3,9 +3,11 @@ package stream
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"sync"
 
 	"github.com/flink-go/flink-go/internal/operators"
+	"github.com/flink-go/flink-go/internal/serde"
 )
 
 // RichParallelSinkFunction is a sink as an object with fields (S-019 to S-025). Each subtask works on a shallow copy
@@ -74,8 +76,8 @@ func RichSource[T any](name string, f RichParallelSourceFunction[T]) Source[T] {
 	if _, ok := f.(CheckpointedFunction); !ok {
 		unrepeatable = "it has no method SnapshotState"
 	}
-	return Source[T]{Name: name, Unrepeatable: unrepeatable, Open: func(ctx *RuntimeContext) (Reader[T], error) {
-		r := &pushReader[T]{f: CloneObject(f), ctx: ctx}
+	open := func(ctx *RuntimeContext) (Reader[T], error) {
+		r := &pushReader[T]{f: CloneObject(f), ctx: ctx, copier: serde.CopierOf(reflect.TypeFor[T]())}
 		r.room.L = &r.mu
 		if err := r.f.Open(ctx); err != nil {
 			return nil, err
@@ -86,7 +88,8 @@ func RichSource[T any](name string, f RichParallelSourceFunction[T]) Source[T] {
 		r.running.Go(func() { r.run(run) })
 		r.running.Go(func() { <-run.Done(); r.cancel() })
 		return r, nil
-	}}
+	}
+	return Source[T]{Name: name, Unrepeatable: unrepeatable, FreshRecords: true, Open: open}
 }
 
 // SourceContext is what a RichParallelSourceFunction collects into.
@@ -113,8 +116,8 @@ func (c *SourceContext[T]) Locked(f func()) {
 	f()
 }
 
-// Collect emits a record without event time. It waits while the job cannot take more; when the attempt is over it
-// drops the record.
+// Collect emits a deep copy of a record, without event time. It waits while the job cannot take more; when the attempt
+// is over it drops the record.
 func (c *SourceContext[T]) Collect(v T) { c.r.push(v, NoTimestamp) }
 
 // CollectWithTimestamp emits a record of this event time in milliseconds.
@@ -127,6 +130,7 @@ type pushReader[T any] struct {
 	ctx     *RuntimeContext
 	running sync.WaitGroup
 	stop    context.CancelFunc
+	copier  *serde.Copier
 
 	batch timedBatch[T] // the task's
 	next  int
@@ -151,7 +155,7 @@ type timedBatch[T any] struct {
 const pushBatch = 512
 
 func (r *pushReader[T]) run(ctx context.Context) {
-	err := catch(func() error { return r.f.Run(&SourceContext[T]{r, ctx}) })
+	err := operators.Catch(func() error { return r.f.Run(&SourceContext[T]{r, ctx}) })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ended = true
@@ -180,6 +184,7 @@ func (r *pushReader[T]) push(v T, ts int64) {
 		return
 	}
 	r.full.v = append(r.full.v, v)
+	r.copier.Unshare(&r.full.v[len(r.full.v)-1]) // Run may reuse its buffers
 	r.full.ts = append(r.full.ts, ts)
 	if r.still {
 		r.room.Broadcast()
@@ -203,9 +208,9 @@ func (r *pushReader[T]) unlock() {
 	r.room.Broadcast()
 }
 
-// settle implements holder: it waits for Run to leave Locked, or for records. It does so when the attempt is over, too:
-// the task may still take the checkpoint, and reads the object's fields for it.
-func (r *pushReader[T]) settle() bool {
+// PauseQueue implements sources.PushReader: it waits for Run to leave Locked, or for records, also when the attempt is
+// over: the task may still take the checkpoint, and reads the object's fields for it.
+func (r *pushReader[T]) PauseQueue() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.still = true
@@ -215,16 +220,16 @@ func (r *pushReader[T]) settle() bool {
 	return len(r.full.v) == 0 && r.next == len(r.batch.v)
 }
 
-// release implements holder.
-func (r *pushReader[T]) release() {
+// ResumeQueue implements sources.PushReader.
+func (r *pushReader[T]) ResumeQueue() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.still = false
 	r.room.Broadcast()
 }
 
-// object implements holder.
-func (r *pushReader[T]) object() any { return r.f }
+// Function implements sources.PushReader.
+func (r *pushReader[T]) Function() any { return r.f }
 
 func (r *pushReader[T]) Next(v *T) (int64, Status, error) {
 	if r.next == len(r.batch.v) {
@@ -270,7 +275,7 @@ func (r *pushReader[T]) cancel() {
 
 func (r *pushReader[T]) Close() error {
 	r.stop()
-	r.release() // a checkpoint that was begun, but not taken
+	r.ResumeQueue() // a checkpoint that was begun, but not taken
 	r.running.Wait()
 	return r.f.Close()
 }

@@ -1,10 +1,13 @@
 package stream
 
 import (
+	"reflect"
 	"time"
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/operators"
+	"github.com/flink-go/flink-go/internal/sources"
 )
 
 // NoTimestamp is the event time of a record that has none.
@@ -43,11 +46,18 @@ type Source[T any] struct {
 	// Enumerate discovers splits and hands them to found, in as many calls as it likes. It runs in subtask 0 on a
 	// goroutine of its own, so it may block; of ctx it uses what says where it is, Log, and Context, which ends with the
 	// attempt. A bounded source returns when all splits were found, an unbounded one when no more will come. Splits
-	// found again after a restart must have the same ids; Parallelism of ctx is then that of the first time.
+	// found again after a restart must have the same ids; Parallelism of ctx is then that of the first time. Report
+	// splits that exist together in one call: a split holds back the watermark only once it is reported.
 	Enumerate func(ctx *RuntimeContext, found func(splits ...Split)) error
-	// OpenSplit makes the reader of one split. It runs on the task's goroutine. A subtask of a bounded source reads
-	// one split after the other; one of an unbounded source reads all that it was given in turns.
+	// OpenSplit makes the reader of one split. It runs on the task's goroutine. A subtask of an unbounded source has
+	// all its splits open. One of a bounded source reads one split after the other, unless it has watermarks: then it
+	// reads them in the order of event time, has up to 64 open, and may close a reader that is a Positioner and open
+	// the split again at that position.
 	OpenSplit func(ctx *RuntimeContext, split Split) (Reader[T], error)
+
+	// FreshRecords promises that readers neither keep nor reuse the slices, maps and pointers of a record, which saves
+	// the runtime a deep copy.
+	FreshRecords bool
 }
 
 // Split is a part of a source's input that one subtask reads: a range of a file, a partition of a topic.
@@ -68,6 +78,14 @@ type Reader[T any] interface {
 	Next(v *T) (ts int64, s Status, err error)
 	// Close frees what Next uses. It is called once, also after a failure or a cancellation.
 	Close() error
+}
+
+// Positioner is for a Reader that can resume where another one stopped: with it a source takes part in checkpoints.
+// Without it a split, or what a subtask of an uncoordinated source reads, is read from its beginning after a failure.
+type Positioner interface {
+	// Position is where the next record will be read, for Split.Position or RuntimeContext.RestoredPosition. It is
+	// called on the task's goroutine before or between calls of Next, and must not be nil.
+	Position() ([]byte, error)
 }
 
 // Status says what Reader.Next found: Record, End, Idle or IdleUntil a time.
@@ -109,10 +127,21 @@ func From[T any](env *Env, src Source[T]) *Stream[T] {
 	if src.Parallelism > 0 {
 		n.Parallelism, n.only = src.Parallelism, src.Parallelism
 	}
-	n.New = func(ctx *operator.Context, outs []any) (operator.Instance, error) {
-		strategy, _ := n.eventTime.(*WatermarkStrategy[T])
-		r := newSourceOperator(ctx, src, strategy, env.pace(), outs[0].(operator.Node[T]))
-		return operator.Instance{Source: r, Lifecycle: r}, nil
+	if src.FreshRecords {
+		n.emits = operators.Owned
+	}
+	n.source = &sourceNode{
+		name: src.Name, bounded: src.Bounded, redistribute: src.Redistribute, provisional: src.Provisional,
+		enumerate: src.Enumerate,
+		open:      func(ctx *RuntimeContext) (sources.Reader, error) { return src.Open(ctx) },
+		openSplit: func(ctx *RuntimeContext, s Split) (sources.Reader, error) { return src.OpenSplit(ctx, s) },
+	}
+	n.New = func(op *operator.Context, outs []any) (operator.Instance, error) {
+		ctx, records, out := newRuntimeContext(op), reflect.TypeFor[T](), outs[0].(operator.Node[T])
+		loop := &sourceLoop[T]{user: ctx.user(), out: out, clears: needsClearing(records, src.FreshRecords)}
+		loop.millis, _ = n.source.millis.(func(*T) int64)
+		host := ctx.sourceHost(records, out, func(v any, ts int64) { out.Record(v.(*T), ts) })
+		return newSourceOperator(n, ctx, host, loop.read), nil
 	}
 	return newStream[T](n)
 }

@@ -107,7 +107,7 @@ func (n *node) setUID(uid string) {
 		n.env.fault("UID: %v", err)
 		return
 	}
-	if n.eventTime != nil && n.UID != "" && n.UID != uid {
+	if n.source != nil && n.source.strategy != nil && n.UID != "" && n.UID != uid {
 		n.env.fault("UID %q: the source has uid %q, and EventTime directly after From is part of it", uid, n.UID)
 		return
 	}

@@ -29,19 +29,13 @@ func CSV[T any](path string, opts ...Option) stream.Source[T] {
 	if err != nil {
 		c.faults = append(c.faults, err.Error())
 	}
-	src := newSource[T](c, "CSV", nil)
-	src.OpenSplit = func(ctx *stream.RuntimeContext, split stream.Split) (stream.Reader[T], error) {
-		parts, err := newPartReader(ctx, c, split)
-		if err != nil {
-			return nil, err
-		}
-		return &csvReader[T]{partReader: parts, columns: columns}, nil
-	}
-	return src
+	return sourceOf[T](c, "CSV", func(parts partReader) splitReader {
+		return &csvReader{partReader: parts, columns: columns}
+	})
 }
 
 // csvReader reads the records of the files of a split.
-type csvReader[T any] struct {
+type csvReader struct {
 	partReader
 	columns []column
 	src     *budget
@@ -69,8 +63,8 @@ func (b *budget) Read(p []byte) (int, error) {
 
 func (b *budget) renew() { b.left = int64(b.limit) }
 
-// Next reads the next record that fits T.
-func (r *csvReader[T]) Next(v *T) (int64, stream.Status, error) {
+// read reads the next record that fits *v.
+func (r *csvReader) read(v any) (int64, stream.Status, error) {
 	for {
 		var err error
 		if r.csv == nil {
@@ -104,7 +98,7 @@ func (r *csvReader[T]) Next(v *T) (int64, stream.Status, error) {
 }
 
 // nextFile opens the next file and reads its header.
-func (r *csvReader[T]) nextFile() error {
+func (r *csvReader) nextFile() error {
 	if err := r.next(); err != nil {
 		return err
 	}
@@ -134,7 +128,7 @@ func (r *csvReader[T]) nextFile() error {
 }
 
 // Position implements stream.Positioner: the start of the next record.
-func (r *csvReader[T]) Position() ([]byte, error) {
+func (r *csvReader) Position() ([]byte, error) {
 	if r.csv == nil {
 		return r.position(false, 0)
 	}
@@ -142,7 +136,7 @@ func (r *csvReader[T]) Position() ([]byte, error) {
 }
 
 // skipTo reads again what comes before a place, so that lines are counted.
-func (r *csvReader[T]) skipTo(place int64) error {
+func (r *csvReader) skipTo(place int64) error {
 	for r.csv.InputOffset() < place {
 		r.src.renew()
 		if _, err := r.csv.Read(); err != nil {
@@ -157,7 +151,7 @@ func (r *csvReader[T]) skipTo(place int64) error {
 }
 
 // match finds the fields of the columns.
-func (r *csvReader[T]) match(header []string) error {
+func (r *csvReader) match(header []string) error {
 	r.fields = make([]*column, len(header))
 	for i := range r.columns {
 		c := &r.columns[i]
@@ -176,7 +170,7 @@ func (r *csvReader[T]) match(header []string) error {
 }
 
 // record reads one record into *v.
-func (r *csvReader[T]) record(v *T) error {
+func (r *csvReader) record(v any) error {
 	start := r.csv.InputOffset()
 	r.src.renew()
 	cells, err := r.csv.Read()
@@ -191,9 +185,8 @@ func (r *csvReader[T]) record(v *T) error {
 		}
 		return r.open.fault(start, err)
 	}
-	var zero T // nothing of the record before may show through
-	*v = zero
 	to := reflect.ValueOf(v).Elem()
+	to.SetZero() // nothing of the record before may show through
 	for i, cell := range cells {
 		c := r.fields[i]
 		switch {

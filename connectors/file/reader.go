@@ -15,12 +15,10 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/internal/lines"
-	"github.com/flink-go/flink-go/graph/operator"
 )
 
 const (
 	bom           = "\ufeff"
-	loggedSkips   = 10        // per reader
 	maxZstdWindow = 128 << 20 // what zstd --long makes at most
 )
 
@@ -31,14 +29,12 @@ func (e errBadRecord) Unwrap() error { return e.error }
 
 // partReader opens the parts of a split one after the other and applies the policy to what is wrong with them.
 type partReader struct {
-	ctx     *stream.RuntimeContext
-	c       *config
-	parts   []part // those that were not opened yet
-	all     int    // parts of the split
-	begin   int64  // place in the text at which the next part is begun, -1: its start
-	open    *openPart
-	skipped *operator.Counter
-	logged  int
+	ctx   *stream.RuntimeContext
+	c     *config
+	parts []part // those that were not opened yet
+	all   int    // parts of the split
+	begin int64  // place in the text at which the next part is begun, -1: its start
+	open  *openPart
 }
 
 // openPart is a file that is being read.
@@ -57,7 +53,7 @@ func newPartReader(ctx *stream.RuntimeContext, c *config, split stream.Split) (p
 	}
 	r := partReader{ctx: ctx, c: c, parts: parts, all: len(parts), begin: -1}
 	if c.skipBad {
-		r.skipped = ctx.Counter("skippedRecords")
+		ctx.Counter("skippedRecords") // so that the metric exists before the first bad record
 	}
 	if split.Position == nil {
 		return r, nil
@@ -211,22 +207,37 @@ func (r *partReader) bad(err error) error {
 	if !r.c.skipBad {
 		return err
 	}
-	r.skipped.Add(1)
-	if r.logged++; r.logged <= loggedSkips {
-		r.ctx.Log().Warn("input skipped", "reason", err)
-	}
+	r.ctx.ReportMalformed(1, err)
 	return nil
 }
 
+// ResumesSlowly tells the source operator that opening the split again means reading all that precedes the position.
+func (r *partReader) ResumesSlowly() bool {
+	return r.c.whole || r.open != nil && compression(r.open.Path) != ""
+}
+
+// splitReader reads a split in some format. Records are a *T in an interface, so that it is compiled once.
+type splitReader interface {
+	stream.Positioner
+	io.Closer
+	ResumesSlowly() bool
+	read(v any) (int64, stream.Status, error)
+}
+
+// typedReader makes a stream.Reader of a splitReader.
+type typedReader[T any] struct{ splitReader }
+
+func (r *typedReader[T]) Next(v *T) (int64, stream.Status, error) { return r.read(v) }
+
 // lineReader reads the lines of a split.
-type lineReader[T any] struct {
+type lineReader struct {
 	partReader
-	decode func(line string, v *T) error
+	decode func(line string, v any) error
 	scan   *lines.Scanner // of the open part
 }
 
-// Next reads the next line that decodes.
-func (r *lineReader[T]) Next(v *T) (int64, stream.Status, error) {
+// read reads the next line that decodes.
+func (r *lineReader) read(v any) (int64, stream.Status, error) {
 	for {
 		if r.scan != nil {
 			line, err := r.scan.Next()
@@ -258,7 +269,7 @@ func (r *lineReader[T]) Next(v *T) (int64, stream.Status, error) {
 var errNoRecord = errors.New("no record")
 
 // take decodes a line.
-func (r *lineReader[T]) take(line string, v *T) error {
+func (r *lineReader) take(line string, v any) error {
 	if r.scan.Offset() == 0 {
 		line = strings.TrimPrefix(line, bom)
 	}
@@ -269,7 +280,7 @@ func (r *lineReader[T]) take(line string, v *T) error {
 }
 
 // broken handles an error of a line; after one that leaves nothing to go on with the part is given up.
-func (r *lineReader[T]) broken(err error, line string) error {
+func (r *lineReader) broken(err error, line string) error {
 	o, offset := r.open, r.scan.Offset()
 	_, tooLong := errors.AsType[*lines.TooLongError](err)
 	_, badRecord := errors.AsType[errBadRecord](err)
@@ -288,7 +299,7 @@ func (r *lineReader[T]) broken(err error, line string) error {
 }
 
 // Position implements stream.Positioner: the start of the next line.
-func (r *lineReader[T]) Position() ([]byte, error) {
+func (r *lineReader) Position() ([]byte, error) {
 	if r.scan == nil {
 		return r.position(false, 0)
 	}
@@ -296,7 +307,7 @@ func (r *lineReader[T]) Position() ([]byte, error) {
 }
 
 // nextScanner opens the next part for reading by lines.
-func (r *lineReader[T]) nextScanner() error {
+func (r *lineReader) nextScanner() error {
 	if err := r.next(); err != nil {
 		return err
 	}

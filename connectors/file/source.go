@@ -65,7 +65,7 @@ type Policy uint8
 // The policies.
 const (
 	Fail Policy = iota // the attempt fails with file, byte offset and reason, unless the source has dead letters
-	Skip               // it is left out, counted in the metric "skippedRecords", and the first ones are logged
+	Skip               // it is left out, counted in the metric "skippedRecords", logged and reported in the job's result
 )
 
 // OnBadRecord sets the policy for records that cannot be read: a line that is too long, not JSON, not UTF-8; the rest
@@ -104,17 +104,26 @@ func Lines(path string, opts ...Option) stream.Source[string] {
 
 // newSource makes a source of lines that decode turns into records.
 func newSource[T any](c *config, name string, decode func(line string, v *T) error) stream.Source[T] {
+	untyped := func(line string, v any) error { return decode(line, v.(*T)) }
+	return sourceOf[T](c, name, func(parts partReader) splitReader {
+		return &lineReader{partReader: parts, decode: untyped}
+	})
+}
+
+// sourceOf makes a source whose splits are read in a format.
+func sourceOf[T any](c *config, name string, format func(partReader) splitReader) stream.Source[T] {
 	return stream.Source[T]{
-		Name:      name + " " + strings.Join(c.paths, " "),
-		Bounded:   true,
-		Faults:    c.faults,
-		Enumerate: c.enumerate,
+		Name:         name + " " + strings.Join(c.paths, " "),
+		Bounded:      true,
+		FreshRecords: true,
+		Faults:       c.faults,
+		Enumerate:    c.enumerate,
 		OpenSplit: func(ctx *stream.RuntimeContext, split stream.Split) (stream.Reader[T], error) {
 			parts, err := newPartReader(ctx, c, split)
 			if err != nil {
 				return nil, err
 			}
-			return &lineReader[T]{partReader: parts, decode: decode}, nil
+			return &typedReader[T]{format(parts)}, nil
 		},
 	}
 }

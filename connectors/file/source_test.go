@@ -401,11 +401,10 @@ func TestLinesDoNotAllocate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parts, err := newPartReader(nil, c, split)
+	r, err := Lines(dir).OpenSplit(nil, split)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &lineReader[string]{partReader: parts, decode: func(line string, v *string) error { *v = line; return nil }}
 	defer func() { _ = r.Close() }()
 	line := new(string)
 	if _, _, err := r.Next(line); err != nil {

@@ -22,7 +22,6 @@ const (
 	minSplitSize     = 1 << 20 // a smaller one is not worth its way through the JobMaster
 	splitsPerSubtask = 4       // enough that subtasks end at about the same time
 	maxPartsPerSplit = 1000
-	splitsPerReport  = 64
 )
 
 // part is a range of a file: the lines that start in [From, To).
@@ -52,13 +51,11 @@ func (c *config) enumerate(ctx *stream.RuntimeContext, found func(...stream.Spli
 	if err != nil {
 		return err
 	}
-	splits, err := c.cut(files, ctx.Parallelism())
+	splits, err := c.cut(files, ctx.Parallelism(), ctx.SplitWatermarks())
 	if err != nil {
 		return err
 	}
-	for report := range slices.Chunk(splits, splitsPerReport) {
-		found(report...)
-	}
+	found(splits...)
 	return nil
 }
 
@@ -152,13 +149,17 @@ func onThisMachine() string {
 	return " (on " + host + ")"
 }
 
-// cut makes splits of files: ranges of large ones, several small ones together.
-func (c *config) cut(files []part, subtasks int) ([]stream.Split, error) {
+// cut makes splits of files: ranges of large ones, several small ones together. If splits are timed, each has a
+// watermark and so holds one file only.
+func (c *config) cut(files []part, subtasks int, timed bool) ([]stream.Split, error) {
 	var total int64
 	for _, f := range files {
 		total += f.Size
 	}
 	size := min(max(total/int64(subtasks*splitsPerSubtask), minSplitSize), c.splitSize)
+	if timed && subtasks == 1 && c.splitSize == DefaultSplitSize {
+		size = total // ranges would be merged by event time, which can change the order of a file's lines
+	}
 	var splits []stream.Split
 	var parts []part
 	var filled int64
@@ -187,7 +188,7 @@ func (c *config) cut(files []part, subtasks int) ([]stream.Split, error) {
 			parts = append(parts, p)
 			filled += p.To - p.From
 			from = p.To
-			if filled >= size || len(parts) >= maxPartsPerSplit {
+			if timed || filled >= size || len(parts) >= maxPartsPerSplit {
 				if err := flush(); err != nil {
 					return nil, err
 				}

@@ -77,8 +77,9 @@ var layers = map[string][]string{
 		"runtime/resourcemanager", "runtime/jobmaster", "runtime/taskexecutor", "runtime/taskexecutor/process", "runtime/worker", "runtime/driver", "scheduler", "slots",
 		"runtime/checkpoint", "runtime/checkpoint/storage", "runtime/registry"},
 
-	"api":        {},
-	"api/stream": {"core", "graph", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream/state", "rpc/proto", "internal/operators"},
+	"api": {},
+	"api/stream": {"core", "graph", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream/state", "rpc/proto", "internal/operators",
+		"internal/drops", "internal/sources"},
 	// Descriptors of state, which the functions of a program declare.
 	"api/stream/state":  {"core", "internal/state", "graph/codec", "graph/keyed", "graph/snapshot"},
 	"api/stream/window": {"graph/keyed", "api/stream", "api/stream/state", "internal/operators", "internal/windowing"},
@@ -111,7 +112,8 @@ var layers = map[string][]string{
 	// A program that is measured.
 	"bench/pipeline": {"core", "api/job", "api/stream", "connectors/datagen", "connectors/netty", "test/chaos/machine"},
 
-	"internal/drops": {"core", "graph/operator"},
+	"internal/sources": {"core", "graph/operator", "graph/snapshot", "rpc/proto", "internal/operators"},
+	"internal/drops":   {"core", "graph/operator"},
 
 	// Kits that only tests import.
 	"internal/certs/certstest":          {"internal/certs"},

@@ -140,6 +140,7 @@ type TaskSnapshot struct {
 	Shared        []*StateFile           `protobuf:"bytes,5,rep,name=shared,proto3" json:"shared,omitempty"`                            // files of the state backend, which other checkpoints may refer to as well
 	StateBytes    int64                  `protobuf:"varint,6,opt,name=state_bytes,json=stateBytes,proto3" json:"state_bytes,omitempty"` // all that a restore needs
 	NewBytes      int64                  `protobuf:"varint,7,opt,name=new_bytes,json=newBytes,proto3" json:"new_bytes,omitempty"`       // of them, written by this checkpoint
+	Accumulators  []*Accumulator         `protobuf:"bytes,8,rep,name=accumulators,proto3" json:"accumulators,omitempty"`                // at the barrier, or at the end of a finished subtask
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -221,6 +222,13 @@ func (x *TaskSnapshot) GetNewBytes() int64 {
 		return x.NewBytes
 	}
 	return 0
+}
+
+func (x *TaskSnapshot) GetAccumulators() []*Accumulator {
+	if x != nil {
+		return x.Accumulators
+	}
+	return nil
 }
 
 // StateSection is a snapshot.Section.
@@ -929,7 +937,7 @@ const file_rpc_proto_checkpoint_proto_rawDesc = "" +
 	"\tdirectory\x18\x06 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04full\x18\a \x01(\bR\x04full\x12\x16\n" +
 	"\x06format\x18\b \x01(\tR\x06format\x12\x1a\n" +
-	"\bunbroken\x18\t \x01(\x03R\bunbroken\"\x92\x02\n" +
+	"\bunbroken\x18\t \x01(\x03R\bunbroken\"\xcf\x02\n" +
 	"\fTaskSnapshot\x12\x18\n" +
 	"\asubtask\x18\x01 \x01(\x05R\asubtask\x12\x1a\n" +
 	"\bfinished\x18\x02 \x01(\bR\bfinished\x124\n" +
@@ -938,7 +946,8 @@ const file_rpc_proto_checkpoint_proto_rawDesc = "" +
 	"\x06shared\x18\x05 \x03(\v2\x15.flinkgo.v1.StateFileR\x06shared\x12\x1f\n" +
 	"\vstate_bytes\x18\x06 \x01(\x03R\n" +
 	"stateBytes\x12\x1b\n" +
-	"\tnew_bytes\x18\a \x01(\x03R\bnewBytes\"\xa0\x01\n" +
+	"\tnew_bytes\x18\a \x01(\x03R\bnewBytes\x12;\n" +
+	"\faccumulators\x18\b \x03(\v2\x17.flinkgo.v1.AccumulatorR\faccumulators\"\xa0\x01\n" +
 	"\fStateSection\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\fR\boperator\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -1025,26 +1034,28 @@ var file_rpc_proto_checkpoint_proto_goTypes = []any{
 	(*VertexSnapshot)(nil),      // 7: flinkgo.v1.VertexSnapshot
 	(*OperatorRef)(nil),         // 8: flinkgo.v1.OperatorRef
 	(*CoordinatorSnapshot)(nil), // 9: flinkgo.v1.CoordinatorSnapshot
-	(*ExecutionAttemptID)(nil),  // 10: flinkgo.v1.ExecutionAttemptID
-	(*ErrorInfo)(nil),           // 11: flinkgo.v1.ErrorInfo
+	(*Accumulator)(nil),         // 10: flinkgo.v1.Accumulator
+	(*ExecutionAttemptID)(nil),  // 11: flinkgo.v1.ExecutionAttemptID
+	(*ErrorInfo)(nil),           // 12: flinkgo.v1.ErrorInfo
 }
 var file_rpc_proto_checkpoint_proto_depIdxs = []int32{
 	2,  // 0: flinkgo.v1.TaskSnapshot.sections:type_name -> flinkgo.v1.StateSection
 	3,  // 1: flinkgo.v1.TaskSnapshot.file:type_name -> flinkgo.v1.StateFile
 	3,  // 2: flinkgo.v1.TaskSnapshot.shared:type_name -> flinkgo.v1.StateFile
-	10, // 3: flinkgo.v1.CheckpointReport.attempt:type_name -> flinkgo.v1.ExecutionAttemptID
-	1,  // 4: flinkgo.v1.CheckpointReport.snapshot:type_name -> flinkgo.v1.TaskSnapshot
-	11, // 5: flinkgo.v1.CheckpointReport.declined:type_name -> flinkgo.v1.ErrorInfo
-	4,  // 6: flinkgo.v1.CheckpointReport.metrics:type_name -> flinkgo.v1.CheckpointMetrics
-	7,  // 7: flinkgo.v1.CheckpointMetadata.vertices:type_name -> flinkgo.v1.VertexSnapshot
-	9,  // 8: flinkgo.v1.CheckpointMetadata.coordinators:type_name -> flinkgo.v1.CoordinatorSnapshot
-	8,  // 9: flinkgo.v1.VertexSnapshot.operators:type_name -> flinkgo.v1.OperatorRef
-	1,  // 10: flinkgo.v1.VertexSnapshot.subtasks:type_name -> flinkgo.v1.TaskSnapshot
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	10, // 3: flinkgo.v1.TaskSnapshot.accumulators:type_name -> flinkgo.v1.Accumulator
+	11, // 4: flinkgo.v1.CheckpointReport.attempt:type_name -> flinkgo.v1.ExecutionAttemptID
+	1,  // 5: flinkgo.v1.CheckpointReport.snapshot:type_name -> flinkgo.v1.TaskSnapshot
+	12, // 6: flinkgo.v1.CheckpointReport.declined:type_name -> flinkgo.v1.ErrorInfo
+	4,  // 7: flinkgo.v1.CheckpointReport.metrics:type_name -> flinkgo.v1.CheckpointMetrics
+	7,  // 8: flinkgo.v1.CheckpointMetadata.vertices:type_name -> flinkgo.v1.VertexSnapshot
+	9,  // 9: flinkgo.v1.CheckpointMetadata.coordinators:type_name -> flinkgo.v1.CoordinatorSnapshot
+	8,  // 10: flinkgo.v1.VertexSnapshot.operators:type_name -> flinkgo.v1.OperatorRef
+	1,  // 11: flinkgo.v1.VertexSnapshot.subtasks:type_name -> flinkgo.v1.TaskSnapshot
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_rpc_proto_checkpoint_proto_init() }

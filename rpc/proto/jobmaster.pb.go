@@ -143,12 +143,13 @@ type SourceReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Attempt       *ExecutionAttemptID    `protobuf:"bytes,1,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	Operator      []byte                 `protobuf:"bytes,2,opt,name=operator,proto3" json:"operator,omitempty"`
-	Given         []string               `protobuf:"bytes,3,rep,name=given,proto3" json:"given,omitempty"`           // ids of all splits that this attempt was given, by its checkpoint or since
-	Waits         bool                   `protobuf:"varint,4,opt,name=waits,proto3" json:"waits,omitempty"`          // it has asked for a split and got no answer
-	Discovered    *SplitsDiscovered      `protobuf:"bytes,5,opt,name=discovered,proto3" json:"discovered,omitempty"` // subtask 0: all that it has discovered
-	Watermark     *WatermarkReport       `protobuf:"bytes,6,opt,name=watermark,proto3" json:"watermark,omitempty"`   // the last one; absent: none
-	Settled       int64                  `protobuf:"varint,7,opt,name=settled,proto3" json:"settled,omitempty"`      // as the last CheckpointSettled
-	Void          *CheckpointVoid        `protobuf:"bytes,8,opt,name=void,proto3" json:"void,omitempty"`             // absent: none
+	Given         []string               `protobuf:"bytes,3,rep,name=given,proto3" json:"given,omitempty"`                  // ids of all splits that this attempt was given, by its checkpoint or since
+	Waits         bool                   `protobuf:"varint,4,opt,name=waits,proto3" json:"waits,omitempty"`                 // it has asked for a split and got no answer
+	Discovered    *SplitsDiscovered      `protobuf:"bytes,5,opt,name=discovered,proto3" json:"discovered,omitempty"`        // subtask 0: all that it has discovered
+	Watermark     *WatermarkReport       `protobuf:"bytes,6,opt,name=watermark,proto3" json:"watermark,omitempty"`          // the last one; absent: none
+	Settled       int64                  `protobuf:"varint,7,opt,name=settled,proto3" json:"settled,omitempty"`             // as the last CheckpointSettled
+	Void          *CheckpointVoid        `protobuf:"bytes,8,opt,name=void,proto3" json:"void,omitempty"`                    // absent: none
+	NoMore        bool                   `protobuf:"varint,9,opt,name=no_more,json=noMore,proto3" json:"no_more,omitempty"` // it has received NoMoreSplits
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -237,6 +238,13 @@ func (x *SourceReport) GetVoid() *CheckpointVoid {
 		return x.Void
 	}
 	return nil
+}
+
+func (x *SourceReport) GetNoMore() bool {
+	if x != nil {
+		return x.NoMore
+	}
+	return false
 }
 
 type RegisterTaskManagerResponse struct {
@@ -1296,6 +1304,7 @@ type Split struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // unique within the source
 	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
+	Owner         *int32                 `protobuf:"varint,3,opt,name=owner,proto3,oneof" json:"owner,omitempty"` // the subtask that the assigner has chosen; absent: the first that asks
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1344,10 +1353,19 @@ func (x *Split) GetData() []byte {
 	return nil
 }
 
+func (x *Split) GetOwner() int32 {
+	if x != nil && x.Owner != nil {
+		return *x.Owner
+	}
+	return 0
+}
+
 type SplitsDiscovered struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Splits        []*Split               `protobuf:"bytes,1,rep,name=splits,proto3" json:"splits,omitempty"`
 	Complete      bool                   `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"` // bounded: no more will be discovered
+	Spread        bool                   `protobuf:"varint,3,opt,name=spread,proto3" json:"spread,omitempty"`     // the splits get owners, evenly, and each subtask receives its share at once
+	Round         int64                  `protobuf:"varint,4,opt,name=round,proto3" json:"round,omitempty"`       // of discovery in this attempt, which this event ends; 0: more splits follow at once
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1396,13 +1414,28 @@ func (x *SplitsDiscovered) GetComplete() bool {
 	return false
 }
 
+func (x *SplitsDiscovered) GetSpread() bool {
+	if x != nil {
+		return x.Spread
+	}
+	return false
+}
+
+func (x *SplitsDiscovered) GetRound() int64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
+}
+
 // SplitAssignerState is what a checkpoint has of the splits of a source that no reader has.
 type SplitAssignerState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Open          []*Split               `protobuf:"bytes,1,rep,name=open,proto3" json:"open,omitempty"`   // not handed out when the checkpoint began, in order
 	Known         []string               `protobuf:"bytes,2,rep,name=known,proto3" json:"known,omitempty"` // ids of all that were discovered
 	Discovered    bool                   `protobuf:"varint,3,opt,name=discovered,proto3" json:"discovered,omitempty"`
-	Complete      bool                   `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"` // no more will be discovered
+	Complete      bool                   `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`       // no more will be discovered
+	Parallelism   int32                  `protobuf:"varint,5,opt,name=parallelism,proto3" json:"parallelism,omitempty"` // for which the owners were chosen
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1465,6 +1498,13 @@ func (x *SplitAssignerState) GetComplete() bool {
 	return false
 }
 
+func (x *SplitAssignerState) GetParallelism() int32 {
+	if x != nil {
+		return x.Parallelism
+	}
+	return 0
+}
+
 type SplitRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1504,6 +1544,8 @@ func (*SplitRequest) Descriptor() ([]byte, []int) {
 type SplitsAssigned struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Splits        []*Split               `protobuf:"bytes,1,rep,name=splits,proto3" json:"splits,omitempty"`
+	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`   // further splits may follow at once, and hold back the watermark
+	Round         int64                  `protobuf:"varint,3,opt,name=round,proto3" json:"round,omitempty"` // the latest round of discovery
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1543,6 +1585,20 @@ func (x *SplitsAssigned) GetSplits() []*Split {
 		return x.Splits
 	}
 	return nil
+}
+
+func (x *SplitsAssigned) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *SplitsAssigned) GetRound() int64 {
+	if x != nil {
+		return x.Round
+	}
+	return 0
 }
 
 type NoMoreSplits struct {
@@ -1976,7 +2032,7 @@ const file_rpc_proto_jobmaster_proto_rawDesc = "" +
 	"\tjob_graph\x18\t \x01(\fR\bjobGraph\x12\x1f\n" +
 	"\vdata_secret\x18\n" +
 	" \x01(\fR\n" +
-	"dataSecret\"\xd3\x02\n" +
+	"dataSecret\"\xec\x02\n" +
 	"\fSourceReport\x128\n" +
 	"\aattempt\x18\x01 \x01(\v2\x1e.flinkgo.v1.ExecutionAttemptIDR\aattempt\x12\x1a\n" +
 	"\boperator\x18\x02 \x01(\fR\boperator\x12\x14\n" +
@@ -1987,7 +2043,8 @@ const file_rpc_proto_jobmaster_proto_rawDesc = "" +
 	"discovered\x129\n" +
 	"\twatermark\x18\x06 \x01(\v2\x1b.flinkgo.v1.WatermarkReportR\twatermark\x12\x18\n" +
 	"\asettled\x18\a \x01(\x03R\asettled\x12.\n" +
-	"\x04void\x18\b \x01(\v2\x1a.flinkgo.v1.CheckpointVoidR\x04void\"\xad\x01\n" +
+	"\x04void\x18\b \x01(\v2\x1a.flinkgo.v1.CheckpointVoidR\x04void\x12\x17\n" +
+	"\ano_more\x18\t \x01(\bR\x06noMore\"\xad\x01\n" +
 	"\x1bRegisterTaskManagerResponse\x12:\n" +
 	"\x19heartbeat_interval_millis\x18\x01 \x01(\x03R\x17heartbeatIntervalMillis\x128\n" +
 	"\x18heartbeat_timeout_millis\x18\x02 \x01(\x03R\x16heartbeatTimeoutMillis\x12\x18\n" +
@@ -2054,23 +2111,30 @@ const file_rpc_proto_jobmaster_proto_rawDesc = "" +
 	"checkpoint\x18\x01 \x01(\x03R\n" +
 	"checkpoint\"&\n" +
 	"\x0eCheckpointVoid\x12\x14\n" +
-	"\x05after\x18\x01 \x01(\x03R\x05after\"+\n" +
+	"\x05after\x18\x01 \x01(\x03R\x05after\"P\n" +
 	"\x05Split\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"Y\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\x12\x19\n" +
+	"\x05owner\x18\x03 \x01(\x05H\x00R\x05owner\x88\x01\x01B\b\n" +
+	"\x06_owner\"\x87\x01\n" +
 	"\x10SplitsDiscovered\x12)\n" +
 	"\x06splits\x18\x01 \x03(\v2\x11.flinkgo.v1.SplitR\x06splits\x12\x1a\n" +
-	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"\x8d\x01\n" +
+	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12\x16\n" +
+	"\x06spread\x18\x03 \x01(\bR\x06spread\x12\x14\n" +
+	"\x05round\x18\x04 \x01(\x03R\x05round\"\xaf\x01\n" +
 	"\x12SplitAssignerState\x12%\n" +
 	"\x04open\x18\x01 \x03(\v2\x11.flinkgo.v1.SplitR\x04open\x12\x14\n" +
 	"\x05known\x18\x02 \x03(\tR\x05known\x12\x1e\n" +
 	"\n" +
 	"discovered\x18\x03 \x01(\bR\n" +
 	"discovered\x12\x1a\n" +
-	"\bcomplete\x18\x04 \x01(\bR\bcomplete\"\x0e\n" +
-	"\fSplitRequest\";\n" +
+	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x12 \n" +
+	"\vparallelism\x18\x05 \x01(\x05R\vparallelism\"\x0e\n" +
+	"\fSplitRequest\"e\n" +
 	"\x0eSplitsAssigned\x12)\n" +
-	"\x06splits\x18\x01 \x03(\v2\x11.flinkgo.v1.SplitR\x06splits\"\x0e\n" +
+	"\x06splits\x18\x01 \x03(\v2\x11.flinkgo.v1.SplitR\x06splits\x12\x12\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x14\n" +
+	"\x05round\x18\x03 \x01(\x03R\x05round\"\x0e\n" +
 	"\fNoMoreSplits\"o\n" +
 	"\x0fWatermarkReport\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1c\n" +
@@ -2239,6 +2303,7 @@ func file_rpc_proto_jobmaster_proto_init() {
 		(*SourceEvent_Void)(nil),
 		(*SourceEvent_Upstream)(nil),
 	}
+	file_rpc_proto_jobmaster_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -266,7 +266,7 @@ func (m *JobMaster) sourceEvent(id core.ExecutionAttemptID, e *pb.OperatorEvent)
 		if id.Subtask != 0 {
 			return core.E(op, core.Internal, id.String(), errors.New("splits are discovered by subtask 0"))
 		}
-		told := s.splits.discover(ev.Discovered.GetSplits(), ev.Discovered.GetComplete())
+		told := s.splits.discover(ev.Discovered)
 		if ev.Discovered.GetComplete() {
 			told = append(told, discovered())
 		}

@@ -15,6 +15,9 @@ import (
 // happens in subtask 0; the assigner holds what was discovered as bytes and decides alone who reads what. It is a
 // plain value.
 //
+// A split without an owner goes to the first subtask that asks, one per request. A source that spreads its splits has
+// them owned round-robin in the order of discovery, and a subtask gets all that it owns in one answer.
+//
 // A checkpoint has the splits that were handed out before it began in the state of their readers, and all others in that of
 // the assigner. So when a subtask starts anew from a checkpoint, the splits that it was given after that checkpoint
 // began come back (R-49), and those that it was given before stay with it. Without a checkpoint all come back; when all
@@ -34,7 +37,15 @@ type splitAssigner struct {
 	// bare are splits of which only the id is known, since who has discovered them was lost with the JobMaster: their content
 	// comes with the next discovery.
 	bare map[string]*pb.Split
+
+	spread    bool
+	round     int64   // of discovery; 0: one is in progress
+	toldRound []int64 // by subtask: the round of which it knows that it has all its splits
+	dismissed []bool  // by subtask: an earlier JobMaster told it that there are no more splits
 }
+
+// maxAssignment bounds the splits in one answer, in bytes.
+const maxAssignment = 1 << 20
 
 // given is a split that a subtask was given after the checkpoint `after` had begun, and before the next one did.
 type given struct {
@@ -62,28 +73,48 @@ func (a *splitAssigner) clear() {
 		had:         make([][]given, a.parallelism),
 		waits:       make([]bool, a.parallelism),
 		bare:        map[string]*pb.Split{},
+		toldRound:   make([]int64, a.parallelism),
+		dismissed:   make([]bool, a.parallelism),
 	}
 }
 
 // discover takes splits that were found, and whether they are the last ones; later ones do not count: they are of input
 // that was added since, or of the same cut otherwise for another parallelism.
-func (a *splitAssigner) discover(splits []*pb.Split, complete bool) []assignment {
+func (a *splitAssigner) discover(found *pb.SplitsDiscovered) []assignment {
 	if a.complete {
 		return a.serve()
 	}
-	a.discovered, a.complete = true, complete
-	for _, s := range splits {
+	a.discovered, a.complete = true, found.GetComplete()
+	a.spread, a.round = found.GetSpread(), found.GetRound()
+	for _, s := range found.GetSplits() {
 		if b := a.bare[s.GetId()]; b != nil {
 			b.Data = s.GetData()
 			delete(a.bare, s.GetId())
 		}
 		if _, twice := a.known[s.GetId()]; !twice {
+			if a.spread {
+				s = a.owned(s, len(a.ids))
+			}
 			a.know(s.GetId())
 			a.open = append(a.open, s)
 		}
 	}
 	return a.serve()
 }
+
+// owned returns a copy of s that belongs to the subtask turn modulo the parallelism, or to the next that still asks.
+func (a *splitAssigner) owned(s *pb.Split, turn int) *pb.Split {
+	s = &pb.Split{Id: s.GetId(), Data: s.GetData()}
+	for i := range a.parallelism {
+		if owner := (turn + i) % a.parallelism; !a.dismissed[owner] {
+			s.Owner = new(int32(owner))
+			break
+		}
+	}
+	return s
+}
+
+func hasOwner(s *pb.Split) bool { return s.Owner != nil }
 
 // discovered is what the reader that looks for splits is told when all are here: a checkpoint that begins later has
 // them, and an attempt that goes on from it need not look again.
@@ -106,9 +137,13 @@ func (a *splitAssigner) request(subtask int) []assignment {
 // snapshot returns what a checkpoint that begins now has of the assigner.
 func (a *splitAssigner) snapshot(checkpoint int64) *pb.SplitAssignerState {
 	a.begun = checkpoint
-	return &pb.SplitAssignerState{
+	state := &pb.SplitAssignerState{
 		Open: slices.Clone(a.open), Known: slices.Clip(a.ids), Discovered: a.discovered, Complete: a.complete,
 	}
+	if slices.ContainsFunc(a.open, hasOwner) {
+		state.Parallelism = int32(a.parallelism)
+	}
+	return state
 }
 
 // restore takes the state that a checkpoint has, before any subtask runs.
@@ -118,6 +153,15 @@ func (a *splitAssigner) restore(s *pb.SplitAssignerState, checkpoint int64) {
 	a.open = slices.Clone(s.GetOpen())
 	for _, id := range s.GetKnown() {
 		a.know(id)
+	}
+	if int(s.GetParallelism()) == a.parallelism {
+		return
+	}
+	assigned := max(len(a.ids)-len(a.open), 0) // these are redistributed round-robin, too
+	for i, split := range a.open {
+		if hasOwner(split) {
+			a.open[i] = a.owned(split, assigned+i)
+		}
 	}
 }
 
@@ -138,26 +182,45 @@ func (a *splitAssigner) has(subtask int, ids []string) (twice string) {
 	if subtask < 0 || subtask >= a.parallelism {
 		return ""
 	}
+	open, elsewhere := map[string]*pb.Split{}, map[string]bool{}
+	for _, s := range a.open {
+		open[s.GetId()] = s
+	}
+	for s, had := range a.had {
+		for _, g := range had {
+			elsewhere[g.split.GetId()] = s != subtask
+		}
+	}
 	for _, id := range ids {
-		var split *pb.Split
-		if i := slices.IndexFunc(a.open, func(s *pb.Split) bool { return s.GetId() == id }); i >= 0 {
-			split = a.open[i]
-			a.open = slices.Delete(slices.Clone(a.open), i, i+1)
-		} else if _, known := a.known[id]; !known {
+		split := open[id]
+		delete(open, id)
+		if _, known := a.known[id]; !known {
 			split = &pb.Split{Id: id}
 			a.know(id)
 			a.bare[id] = split
-		} else {
-			for s, had := range a.had {
-				if s != subtask && slices.ContainsFunc(had, func(g given) bool { return g.split.GetId() == id }) {
-					twice = id
-				}
-			}
-			continue // it was given before the checkpoint, or was named before
 		}
-		a.had[subtask] = append(a.had[subtask], given{split, a.begun})
+		if split != nil { // else it was given before the checkpoint, or was named before
+			a.had[subtask] = append(a.had[subtask], given{split, a.begun})
+		} else if elsewhere[id] {
+			twice = id
+		}
 	}
+	a.open = slices.DeleteFunc(a.open, func(s *pb.Split) bool { return open[s.GetId()] == nil })
 	return twice
+}
+
+// dismiss says, during a takeover, that a subtask will not ask again. A repeated discovery may choose other owners than
+// the first one did, and a split of this subtask would never be read.
+func (a *splitAssigner) dismiss(subtask int) {
+	if subtask < 0 || subtask >= a.parallelism {
+		return
+	}
+	a.dismissed[subtask] = true
+	for i, s := range a.open {
+		if hasOwner(s) && int(s.GetOwner()) == subtask {
+			a.open[i] = a.owned(s, subtask)
+		}
+	}
 }
 
 // completed forgets what no failure will ask for again, now that one goes back to this checkpoint at the furthest.
@@ -178,11 +241,18 @@ func (a *splitAssigner) reset(subtasks []int, checkpoint int64) []assignment {
 		if s < 0 || s >= a.parallelism {
 			continue
 		}
+		a.dismissed[s], a.toldRound[s] = false, 0
+		if s == 0 { // its next attempt counts rounds from the start
+			a.round = 0
+			clear(a.toldRound)
+		}
 		for _, g := range a.had[s] {
 			switch {
 			case g.after < checkpoint:
 			case a.bare[g.split.GetId()] != nil: // to be discovered again
 				a.unknow(g.split.GetId())
+			case a.spread || hasOwner(g.split): // the watermarks of the others may have passed it
+				back = append(back, a.owned(g.split, s))
 			default:
 				back = append(back, g.split)
 			}
@@ -201,25 +271,58 @@ func (a *splitAssigner) reset(subtasks []int, checkpoint int64) []assignment {
 // serve answers the requests that can be answered.
 func (a *splitAssigner) serve() []assignment {
 	var out []assignment
-	for len(a.waiting) > 0 {
-		subtask := a.waiting[0]
-		var event *pb.SourceEvent
-		switch {
-		case len(a.open) > 0:
-			split := a.open[0]
-			a.open = a.open[1:]
-			a.had[subtask] = append(a.had[subtask], given{split, a.begun})
-			event = &pb.SourceEvent{Event: &pb.SourceEvent_Assigned{Assigned: &pb.SplitsAssigned{Splits: []*pb.Split{split}}}}
-		case a.complete:
-			event = &pb.SourceEvent{Event: &pb.SourceEvent_NoMore{NoMore: &pb.NoMoreSplits{}}}
-		default:
-			return out
+	waiting := a.waiting[:0]
+	for _, subtask := range a.waiting {
+		if event := a.answer(subtask); event != nil {
+			a.waits[subtask] = false
+			out = append(out, assignment{subtask, event})
+		} else {
+			waiting = append(waiting, subtask)
 		}
-		a.waiting = a.waiting[1:]
-		a.waits[subtask] = false
-		out = append(out, assignment{subtask, event})
 	}
+	a.waiting = waiting
 	return out
+}
+
+// answer returns the news for a subtask that has asked, nil if there is none.
+func (a *splitAssigner) answer(subtask int) *pb.SourceEvent {
+	splits, more := a.take(subtask)
+	switch {
+	case len(splits) > 0:
+	case a.complete:
+		return &pb.SourceEvent{Event: &pb.SourceEvent_NoMore{NoMore: &pb.NoMoreSplits{}}}
+	case a.round == 0 || a.round == a.toldRound[subtask]:
+		return nil
+	}
+	for _, s := range splits {
+		a.had[subtask] = append(a.had[subtask], given{s, a.begun})
+	}
+	if a.toldRound[subtask] = a.round; more {
+		a.toldRound[subtask] = 0
+	}
+	assigned := &pb.SplitsAssigned{Splits: splits, More: more || a.round == 0, Round: a.round}
+	return &pb.SourceEvent{Event: &pb.SourceEvent_Assigned{Assigned: assigned}}
+}
+
+// take removes the splits of one answer from the open ones. more says that others may be left for the subtask.
+func (a *splitAssigner) take(subtask int) (splits []*pb.Split, more bool) {
+	if len(a.open) > 0 && !hasOwner(a.open[0]) {
+		splits, a.open = []*pb.Split{a.open[0]}, a.open[1:]
+		return splits, len(a.open) > 0
+	}
+	left, size := a.open[:0], 0
+	for _, s := range a.open {
+		switch {
+		case hasOwner(s) && int(s.GetOwner()) != subtask:
+			left = append(left, s)
+		case size >= maxAssignment:
+			left, more = append(left, s), true
+		default:
+			splits, size = append(splits, s), size+len(s.GetId())+len(s.GetData())
+		}
+	}
+	a.open = left
+	return splits, more
 }
 
 // snapshotSources returns what a checkpoint that begins now has of the sources' splits.

@@ -18,7 +18,10 @@ func TestSplitTakeOverLaw(t *testing.T) {
 		const parallelism = 3
 		a := newSplitAssigner(parallelism)
 		var all []*pb.Split
-		complete := false
+		complete, spread := false, rapid.Bool().Draw(t, "spread")
+		found := func() *pb.SplitsDiscovered {
+			return &pb.SplitsDiscovered{Splits: all, Complete: complete, Spread: spread}
+		}
 		given := make([][]string, parallelism) // to the current attempt of each reader, since it was deployed
 		take := func(told []assignment) {
 			for _, x := range told {
@@ -37,7 +40,7 @@ func TestSplitTakeOverLaw(t *testing.T) {
 					all = append(all, &pb.Split{Id: fmt.Sprint("s", len(all)), Data: []byte{byte(len(all))}})
 				}
 				complete = rapid.IntRange(0, 4).Draw(t, "complete") == 0
-				take(a.discover(all, complete))
+				take(a.discover(found()))
 			},
 			"request": func(t *rapid.T) { take(a.request(rapid.IntRange(0, parallelism-1).Draw(t, "reader"))) },
 			"checkpoint": func(t *rapid.T) {
@@ -75,7 +78,7 @@ func TestSplitTakeOverLaw(t *testing.T) {
 			}
 		}
 		if back[0] {
-			b.discover(all, complete)
+			b.discover(found())
 		}
 		for s, is := range back {
 			if !is {
@@ -94,7 +97,7 @@ func TestSplitTakeOverLaw(t *testing.T) {
 		}
 		b.reset(lost, latest)
 		if !back[0] && !b.complete { // it looks again
-			b.discover(all, complete)
+			b.discover(found())
 		}
 		for _, s := range b.open {
 			if len(s.GetData()) == 0 {

@@ -44,7 +44,10 @@ func TestSplitLaws(t *testing.T) {
 				}
 			}
 		}
-		discover := func(upTo int, complete bool) { apply(a.discover(all[:upTo], complete)) }
+		spread := rapid.Bool().Draw(t, "spread")
+		discover := func(upTo int, complete bool) {
+			apply(a.discover(&pb.SplitsDiscovered{Splits: all[:upTo], Complete: complete, Spread: spread}))
+		}
 		var begun, latest, aborted int64 // checkpoints; a restart aborts those that have begun
 		type checkpoint struct {
 			readers  map[string]int
@@ -108,4 +111,74 @@ func TestSplitLaws(t *testing.T) {
 			t.Fatalf("%d of %d splits were given out, over: %v", len(holder), total, over)
 		}
 	})
+}
+
+func spreadSplits(from, to int, round int64) *pb.SplitsDiscovered {
+	found := &pb.SplitsDiscovered{Spread: true, Round: round}
+	for i := from; i < to; i++ {
+		found.Splits = append(found.Splits, &pb.Split{Id: fmt.Sprint(i)})
+	}
+	return found
+}
+
+// wantAnswers lets every subtask ask once. An answer lists its splits, and "+" if more may follow; "-" is no answer.
+func wantAnswers(t *testing.T, a *splitAssigner, want ...string) {
+	t.Helper()
+	var got []string
+	for subtask := range a.parallelism {
+		event, text := a.answer(subtask), ""
+		for _, s := range event.GetAssigned().GetSplits() {
+			text += s.GetId()
+		}
+		if event == nil {
+			text = "-"
+		} else if event.GetAssigned().GetMore() {
+			text += "+"
+		}
+		got = append(got, text)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("answers %q, want %q", got, want)
+	}
+}
+
+func TestSplitsAreSpreadEvenlyAndTogether(t *testing.T) {
+	a := newSplitAssigner(3)
+	a.discover(spreadSplits(0, 7, 0))
+	before := a.snapshot(1)
+	wantAnswers(t, a, "036+", "14+", "25+")
+	wantAnswers(t, a, "-", "-", "-")
+	a.discover(spreadSplits(7, 8, 1))
+	wantAnswers(t, a, "", "7", "")
+	a.reset([]int{1}, 1)
+	wantAnswers(t, a, "-", "147", "-")
+
+	rescaled := newSplitAssigner(2)
+	rescaled.restore(before, 1)
+	wantAnswers(t, rescaled, "0246+", "135+")
+}
+
+func TestLargeSharesOfSplitsComeInParts(t *testing.T) {
+	a, found := newSplitAssigner(1), spreadSplits(0, 3, 1)
+	found.Splits[1].Data = make([]byte, maxAssignment)
+	a.discover(found)
+	wantAnswers(t, a, "01+")
+	wantAnswers(t, a, "2")
+}
+
+func TestNoSplitIsLeftToASubtaskThatHasStoppedAsking(t *testing.T) {
+	a := newSplitAssigner(2)
+	a.dismiss(1)
+	a.has(1, []string{"1"})
+	a.reset([]int{0}, 0)
+	a.discover(spreadSplits(0, 3, 1))
+	wantAnswers(t, a, "02", "")
+}
+
+// Workers of earlier releases neither spread nor count rounds.
+func TestSplitsThatAreNotSpreadComeOnePerRequest(t *testing.T) {
+	a := newSplitAssigner(2)
+	a.discover(&pb.SplitsDiscovered{Splits: spreadSplits(0, 3, 0).GetSplits()})
+	wantAnswers(t, a, "0+", "1+")
+	wantAnswers(t, a, "2+", "-")
 }

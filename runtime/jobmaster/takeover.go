@@ -270,11 +270,14 @@ func (m *JobMaster) takeSources(t *takeOver) error {
 	}
 	each(func(_ core.ExecutionAttemptID, _ core.OperatorID, a *splitAssigner, r *pb.SourceReport) {
 		if d := r.GetDiscovered(); d != nil {
-			a.discover(d.GetSplits(), d.GetComplete()) // nobody waits yet
+			a.discover(d) // nobody waits yet
 		}
 	})
 	var conflict error
 	each(func(id core.ExecutionAttemptID, op core.OperatorID, a *splitAssigner, r *pb.SourceReport) {
+		if r.GetNoMore() {
+			a.dismiss(id.Subtask)
+		}
 		if twice := a.has(id.Subtask, r.GetGiven()); twice != "" && conflict == nil {
 			conflict = core.E("take over source", core.Conflict, op.String(), fmt.Errorf("split %q was given to two readers", twice))
 		}
@@ -307,7 +310,7 @@ func (m *JobMaster) resumeSource(id core.ExecutionAttemptID, r *pb.SourceReport)
 		return
 	}
 	if d := r.GetDiscovered(); d != nil && id.Subtask == 0 {
-		told := s.splits.discover(d.GetSplits(), d.GetComplete())
+		told := s.splits.discover(d)
 		if d.GetComplete() {
 			told = append(told, discovered())
 		}

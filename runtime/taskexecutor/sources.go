@@ -68,6 +68,7 @@ func (s sources) said(e *pb.OperatorEvent) {
 		}
 		r.Discovered.Splits = append(r.Discovered.Splits, ev.Discovered.GetSplits()...)
 		r.Discovered.Complete = r.Discovered.GetComplete() || ev.Discovered.GetComplete()
+		r.Discovered.Spread, r.Discovered.Round = ev.Discovered.GetSpread(), ev.Discovered.GetRound()
 	case *pb.SourceEvent_WatermarkReport:
 		r.Watermark = ev.WatermarkReport
 	case *pb.SourceEvent_Settled:
@@ -95,7 +96,7 @@ func (s sources) heard(e *pb.OperatorEvent) {
 			}
 		}
 	case *pb.SourceEvent_NoMore:
-		r.Waits = false
+		r.Waits, r.NoMore = false, true
 	default:
 	}
 }

@@ -616,7 +616,7 @@ func (t *sourceTask) SendEvent(op core.OperatorID, payload []byte) {
 	for len(c.waiting) > 0 && (len(c.splits) > 0 || c.complete) {
 		answer := &pb.SourceEvent{Event: &pb.SourceEvent_NoMore{NoMore: &pb.NoMoreSplits{}}}
 		if len(c.splits) > 0 {
-			answer.Event = &pb.SourceEvent_Assigned{Assigned: &pb.SplitsAssigned{Splits: c.splits[:1]}}
+			answer.Event = &pb.SourceEvent_Assigned{Assigned: &pb.SplitsAssigned{Splits: c.splits[:1], More: len(c.splits) > 1}}
 			c.splits = c.splits[1:]
 		}
 		c.waiting[0].deliver(answer)

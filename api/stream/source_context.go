@@ -1,0 +1,65 @@
+package stream
+
+import (
+	"github.com/flink-go/flink-go/internal/drops"
+	"github.com/flink-go/flink-go/internal/sources"
+)
+
+// sourceContext is the part of a RuntimeContext that only sources have.
+type sourceContext struct {
+	restored sources.Positions
+	timed    bool
+	drops    map[string]*drops.Reporter // by metric
+}
+
+func (c *RuntimeContext) ofSource() *sourceContext {
+	if c.source == nil {
+		c.source = new(sourceContext)
+	}
+	return c.source
+}
+
+// RestoredPosition is, for Source.Open of a source without splits, the position from which the reader of this subtask
+// resumes, nil if it starts at the beginning.
+func (c *RuntimeContext) RestoredPosition() []byte {
+	return c.ofSource().restored.Own
+}
+
+// RestoredPositions are, for Source.Open of a source that sets Redistribute, the positions of all its readers that had
+// not ended, in the order of their subtasks, nil if it starts at the beginning. If the parallelism has changed there is
+// no RestoredPosition, and the subtasks share what these readers had left.
+func (c *RuntimeContext) RestoredPositions() [][]byte {
+	return c.ofSource().restored.All
+}
+
+// SplitWatermarks tells Source.Enumerate whether each split has a watermark. If so, a split must not combine inputs
+// that are each in time order but not together, such as several files.
+func (c *RuntimeContext) SplitWatermarks() bool { return c.ofSource().timed }
+
+// ReportMalformed tells the user that a reader skipped n records that it could not decode: in the metric
+// skippedRecords, in a rate-limited warning that quotes detail, and in the job's result. A reader that leaves the
+// decision to the error policy returns a BadRecord instead.
+func (c *RuntimeContext) ReportMalformed(n int64, detail error) {
+	c.dropReporter("skippedRecords").Add(drops.Malformed, n, detail)
+}
+
+// ReportMissing is like ReportMalformed for n records that were gone before they could be read, with the metric
+// numRecordsMissing. If their number is unknown, n is 0 and one gap is counted, with the metric numGaps.
+func (c *RuntimeContext) ReportMissing(n int64, detail error) {
+	if n <= 0 {
+		c.dropReporter("numGaps").Add(drops.Gap, 1, detail)
+		return
+	}
+	c.dropReporter("numRecordsMissing").Add(drops.Missing, n, detail)
+}
+
+func (c *RuntimeContext) dropReporter(metric string) *drops.Reporter {
+	s := c.ofSource()
+	if s.drops == nil {
+		s.drops = map[string]*drops.Reporter{}
+	}
+	if s.drops[metric] == nil {
+		s.drops[metric] = drops.New(c.op, metric)
+	}
+	return s.drops[metric]
+}

@@ -1,0 +1,318 @@
+package sources
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/graph/snapshot"
+)
+
+// Split is a stream.Split.
+type Split struct {
+	ID       string
+	Data     []byte
+	Position []byte
+}
+
+// Status is a stream.Status. A positive one is the time, in Unix nanoseconds, before which there is no record.
+type Status int64
+
+// The statuses of package stream that a Source tells apart. All others mean that the reader waits.
+const (
+	statusRecord Status = 0
+	statusEnd    Status = -1
+	statusMark   Status = -3
+	statusRest   Status = -4
+)
+
+// Reader is a stream.Reader. Only Config.Read knows its method Next.
+type Reader interface{ Close() error }
+
+// Outcome is the result of a per-record loop.
+type Outcome struct {
+	Records   int
+	Status    Status // of the last call of Next, like the next two fields
+	Timestamp int64
+	Err       error
+}
+
+// Positions are the restored positions of a source without splits.
+type Positions struct {
+	Own []byte   // nil if the parallelism has changed
+	All [][]byte // of the readers that had not ended
+}
+
+// Config describes one subtask of a source. Most fields are those of stream.Source.
+type Config struct {
+	Host
+	Name         string
+	Bounded      bool
+	Redistribute bool
+	Provisional  bool
+	Strategy     *Strategy // nil: the source assigns no event time
+	Pace         Pace
+	Link         *Link
+
+	Open      func(Positions) (Reader, error)
+	OpenSplit func(Split) (Reader, error)
+	// Enumerate is nil for a source without splits. timed says that each split has a watermark.
+	Enumerate func(op *operator.Context, timed bool, found func([]Split)) error
+	// Read emits records until there are limit of them, Next returns something else, or the split is Ahead. The clock
+	// is nil without a Strategy. simple says that only Latest of the current split needs to be kept up to date.
+	Read func(r Reader, limit int, clock *Clock, simple bool) Outcome
+
+	Runtime Runtime
+}
+
+// Runtime is what a Source needs of its stream.RuntimeContext. An object is a reader or a rich source function.
+type Runtime struct {
+	Tolerates    func(error) bool // applies the error policy
+	Opened       func() error
+	Snapshot     func(w snapshot.Writer, b *operator.Barrier, object any) error
+	Completed    func(checkpoint int64, object any) error
+	Settle       func(checkpoint int64)
+	Checkpointed func(object any) bool
+}
+
+// Source is the operator that polls the readers of one subtask.
+type Source struct {
+	cfg Config
+
+	own *Clock // nil: no Strategy
+	// clocks send watermarks: own, or those of chained EventTime operators. The first decides the order of reading.
+	clocks   []*Clock
+	align    *alignment // nil: the source is in no group
+	backfill *backfill  // nil: the subtask may run ahead of the others without bound
+	marks    readerMarks
+
+	open    []*split
+	turn    int        // index of the open split that is polled next
+	pending splitQueue // assigned and not open
+	added   int        // splits so far
+
+	assignment assignment
+	discovery  discovery
+
+	// Of the Poll in progress:
+	polling bool
+	polled  int
+	now     time.Time // zero until it is needed
+	wakeAt  time.Time // when to poll again if there is nothing to read; zero: after an event
+
+	paused bool // readers are paused for a checkpoint
+	warned bool
+	taken  int64 // the last checkpoint that was taken or restored
+}
+
+// New returns the operator of one subtask.
+func New(cfg Config) *Source {
+	n := &Source{cfg: cfg, marks: readerMarks{sent: noTimestamp}}
+	if cfg.Strategy != nil {
+		n.own = newClock(&n.cfg.Host, cfg.Strategy, cfg.Pace)
+	}
+	return n
+}
+
+func (n *Source) hasSplits() bool { return n.cfg.Enumerate != nil }
+
+// timed tells whether watermarks depend on which splits the subtask is yet to read.
+func (n *Source) timed() bool { return n.hasSplits() && (len(n.clocks) > 0 || n.marks.announcesLast) }
+
+// ordered tells whether splits are peeked at and read in the order of event time.
+func (n *Source) ordered() bool { return n.hasSplits() && n.cfg.Bounded && len(n.clocks) > 0 }
+
+// Open implements operator.Lifecycle.
+func (n *Source) Open() error {
+	op := n.cfg.Op
+	n.findClocks()
+	n.cfg.enter()
+	var err error
+	if op.Restored != nil {
+		err = n.restore()
+	} else if !n.hasSplits() {
+		err = n.openReader(Positions{})
+	}
+	if err != nil {
+		return err
+	}
+	if err := n.cfg.Runtime.Opened(); err != nil {
+		return err
+	}
+	if !n.hasSplits() {
+		n.assignment.noMore = true
+		return nil
+	}
+	n.assignment.partial = true
+	if op.Subtask == 0 && !n.discovery.complete {
+		n.discover()
+	}
+	if !op.Passes { // else nobody would read what it gets
+		n.request()
+	}
+	return nil
+}
+
+func (n *Source) findClocks() {
+	switch {
+	case n.cfg.Pace.Batch:
+	case n.own != nil:
+		n.clocks = []*Clock{n.own}
+	case n.hasSplits():
+		n.attachAssigners()
+	}
+	for i, e := range n.clocks {
+		e.pending = func() int64 { return n.pendingWatermark(i) }
+	}
+	switch {
+	case len(n.clocks) > 0 && n.clocks[0].strategy.Group != "":
+		n.align = newAlignment(n.clocks[0].strategy.Group, n.clocks[0], n.send)
+	case n.ordered() && n.cfg.Op.Parallelism > 1:
+		n.align = newAlignment("backfill of "+n.cfg.Op.Operator.String(), n.clocks[0], n.send)
+		n.backfill = &backfill{milestone: noTimestamp, finished: noTimestamp}
+	}
+}
+
+// openReader opens the one reader of a source without splits.
+func (n *Source) openReader(restored Positions) error {
+	r, err := n.cfg.Open(restored)
+	if err != nil {
+		return n.cfg.Failed("open source", err)
+	}
+	if _, ok := r.(provisionalReader); n.cfg.Provisional && !ok {
+		err := fmt.Errorf("it is Provisional, and its reader is a %T, which is no ProvisionalReader", r)
+		return n.cfg.Failed("open source", errors.Join(err, r.Close()))
+	}
+	n.activate(n.newSplit(Split{}), r)
+	return nil
+}
+
+// Poll implements operator.Source.
+func (n *Source) Poll(limit int) operator.Next {
+	n.now, n.wakeAt, n.polling = time.Time{}, time.Time{}, true
+	if n.paused { // a checkpoint that was begun, but not taken
+		n.resumeReaders()
+	}
+	n.marks.repeat(n.cfg.Out)
+	for _, e := range n.clocks {
+		e.repeat()
+	}
+	n.endFirstRound()
+	next := operator.Next{State: n.poll(limit)}
+	next.Records, n.polled, n.polling = n.polled, 0, false
+	if next.State == operator.NextEnd {
+		n.align.end()
+		return next
+	}
+	if n.backfill != nil {
+		n.backfill.records += next.Records
+	}
+	waiting := next.State != operator.NextNow
+	if len(n.clocks) > 0 {
+		now := n.cfg.Op.Task.Now()
+		for _, e := range n.clocks {
+			n.wake(e.tick(now, waiting))
+		}
+		n.wake(n.align.report(now))
+	}
+	if waiting && !n.wakeAt.IsZero() {
+		next.State, next.At = operator.NextAt, n.wakeAt
+	}
+	return next
+}
+
+// time is the processing time of this Poll.
+func (n *Source) time() time.Time {
+	if n.now.IsZero() {
+		n.now = n.cfg.Op.Task.Now()
+	}
+	return n.now
+}
+
+func (n *Source) wake(at time.Time) { n.wakeAt = earlier(n.wakeAt, at) }
+
+// due tells whether a deadline has come, and asks for a Poll at the deadline if not.
+func (n *Source) due(deadline time.Time) bool {
+	if n.time().Before(deadline) {
+		n.wake(deadline)
+		return false
+	}
+	return true
+}
+
+func (n *Source) poll(limit int) operator.NextState {
+	if len(n.open)+len(n.pending) == 0 {
+		if n.assignment.noMore {
+			return operator.NextEnd
+		}
+		n.request()
+		for _, e := range n.clocks {
+			n.wake(e.quiet(e.none, n.time()))
+		}
+		return operator.NextEvent
+	}
+	if n.waitsForSplits() {
+		return operator.NextEvent
+	}
+	crowded := n.admit()
+	n.forwardMarks()
+	if n.aligns(crowded) {
+		return operator.NextEvent
+	}
+	return n.takeTurn(limit)
+}
+
+// read emits at most limit records of a split and returns the reader's last status.
+func (n *Source) read(s *split, limit int) Status {
+	for i, e := range n.clocks {
+		e.listen(s.clocks[i])
+	}
+	if s.peeking {
+		return n.peek(s, limit)
+	}
+	if len(s.head.records) > 0 {
+		n.clocks[0].release(&s.head, s.clocks[0])
+	}
+	return n.pull(s, limit)
+}
+
+// pull runs the per-record loop and handles everything that interrupts it.
+func (n *Source) pull(s *split, limit int) Status {
+	e := n.own
+	simple := e != nil && e.Head == nil && e.Current.Generator.Typed == nil && e.strategy.MaxAhead == 0 &&
+		e.limit == maxWatermark
+	for limit > 0 {
+		o := n.cfg.Read(s.reader, limit, e, simple)
+		n.polled += o.Records
+		s.records += int64(o.Records)
+		s.resting = s.resting && o.Records == 0
+		limit -= o.Records + 1
+		switch {
+		case o.Err != nil:
+			if !n.cfg.Runtime.Tolerates(o.Err) {
+				n.cfg.Fail(o.Err)
+			}
+		case o.Status <= statusMark:
+			n.mark(s, o)
+		default:
+			return o.Status
+		}
+	}
+	return statusRecord
+}
+
+// Close implements operator.Lifecycle.
+func (n *Source) Close() error {
+	n.discovery.close()
+	n.cfg.enter()
+	var errs []error
+	for _, s := range n.open {
+		errs = append(errs, s.reader.Close())
+	}
+	n.open = nil
+	if err := errors.Join(errs...); err != nil {
+		return n.cfg.Failed("close source", err)
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package sources
+
+import (
+	"math"
+	"time"
+)
+
+// SplitClock is the event time of one split. Its exported members, and those of Clock in this file, are the per-record
+// path.
+type SplitClock struct {
+	Latest    int64 // event time of the latest record
+	Generator Generator
+
+	id      string
+	lag     int64 // of the watermark behind Latest; 0: the watermark is out.mark
+	out     GeneratorOutput
+	before  int64 // out.mark before the current record
+	ceiling int64 // keeps the watermark behind records that were peeked and not emitted yet
+	outlier int64 // event time of the previous record if MaxAhead set it aside
+
+	silent time.Time // since when it had nothing to read; zero: it had
+	idle   bool
+	held   bool // too far ahead of its group
+}
+
+func newSplitClock(id string) *SplitClock {
+	return &SplitClock{
+		id: id, Latest: noTimestamp, out: GeneratorOutput{mark: noTimestamp}, before: noTimestamp,
+		ceiling: maxWatermark, outlier: noTimestamp,
+	}
+}
+
+// watermark is how far the split has come, noTimestamp if that is unknown.
+func (c *SplitClock) watermark() int64 {
+	switch {
+	case c.lag == 0:
+		return min(c.out.mark, c.ceiling)
+	case c.Latest <= math.MinInt64+c.lag:
+		return noTimestamp
+	default:
+		return min(c.Latest-c.lag, c.ceiling)
+	}
+}
+
+// Output returns the output for one call of the generator's OnRecord.
+func (c *SplitClock) Output() *GeneratorOutput {
+	c.before, c.out.idle = c.out.mark, false
+	return &c.out
+}
+
+// Track notes a record of the current split in the common case, and is inlined. If it returns false, call Observe.
+func (e *Clock) Track(ts int64) bool {
+	if !e.steady || ts == noTimestamp {
+		return false
+	}
+	e.Current.Latest = max(e.Current.Latest, ts)
+	return true
+}
+
+// Observe notes a record of the current split, before the record is emitted.
+func (e *Clock) Observe(ts int64) {
+	if ts == noTimestamp {
+		e.host.Fail(e.strategy.untimed())
+	}
+	c := e.Current
+	if !e.heard {
+		e.hear(c)
+	}
+	if e.strategy.MaxAhead > 0 {
+		ts = e.plausible(c, ts)
+	}
+	c.Latest = max(c.Latest, ts)
+}
+
+// hear handles the first record since listen.
+func (e *Clock) hear(c *SplitClock) {
+	e.heard, e.fresh, e.steady = true, true, e.strategy.MaxAhead == 0
+	e.repeat()
+	c.silent = time.Time{}
+	if c.idle {
+		e.wake(c)
+	}
+	if e.onHeard != nil {
+		e.onHeard()
+	}
+}
+
+// listen attributes the next records to a split.
+func (e *Clock) listen(c *SplitClock) { e.Current, e.heard, e.steady = c, false, false }
+
+// plausible returns the event time that a record proves under MaxAhead. A longer jump takes two records in a row, so
+// that a real gap in the input delays the watermark by one record only.
+func (e *Clock) plausible(c *SplitClock, ts int64) int64 {
+	if ts > e.horizon {
+		if e.horizon = plus(e.host.Op.Task.Now().UnixMilli(), e.strategy.MaxAhead); ts > e.horizon {
+			return noTimestamp
+		}
+	}
+	previous := c.outlier
+	if ts <= plus(c.Latest, e.strategy.MaxAhead) {
+		c.outlier = noTimestamp
+		return ts
+	}
+	c.outlier = ts
+	return min(previous, ts)
+}
+
+// Punctuate sends the watermark that the generator emitted for the record, after that record.
+func (e *Clock) Punctuate() {
+	// A split that was ahead of event time holds nothing back.
+	if c := e.Current; c.out.mark > c.before && c.before <= e.now {
+		e.flush()
+	}
+}
+
+// Ahead tells whether the current split has passed the limit of its alignment group.
+func (e *Clock) Ahead() bool { return e.limit != maxWatermark && e.Current.watermark() > e.limit }
