@@ -257,12 +257,20 @@ func (x *ExecutionGraph) Current(id core.ExecutionAttemptID) bool {
 
 // CurrentOf returns the current attempt of a subtask and where it runs; ok is false unless it is deployed.
 func (x *ExecutionGraph) CurrentOf(v core.VertexID, subtask int) (id core.ExecutionAttemptID, on core.ResourceID, ok bool) {
-	i, known := x.byVertex[v]
-	if !known || subtask < 0 || subtask >= len(x.vertices[i].tasks) {
+	t := x.subtask(v, subtask)
+	if t == nil {
 		return id, "", false
 	}
-	t := &x.vertices[i].tasks[subtask]
 	return t.id(), t.now.resource, t.now.deployed()
+}
+
+// subtask finds a task, nil if there is none.
+func (x *ExecutionGraph) subtask(v core.VertexID, index int) *task {
+	i, known := x.byVertex[v]
+	if !known || index < 0 || index >= len(x.vertices[i].tasks) {
+		return nil
+	}
+	return &x.vertices[i].tasks[index]
 }
 
 // attempt finds the task whose current attempt this is, nil if there is none.

@@ -60,6 +60,22 @@ func (x *ExecutionGraph) Accumulators() []core.Accumulator {
 	return m.merged()
 }
 
+// AccumulatorsOf returns the accumulators of the current attempt of a subtask.
+func (x *ExecutionGraph) AccumulatorsOf(v core.VertexID, subtask int) []core.Accumulator {
+	if t := x.subtask(v, subtask); t != nil {
+		return t.now.accumulators
+	}
+	return nil
+}
+
+// RestoreAccumulators sets, before a takeover ends, the accumulators of a subtask that had finished. A report of the
+// subtask replaces them.
+func (x *ExecutionGraph) RestoreAccumulators(v core.VertexID, subtask int, values []core.Accumulator) {
+	if t := x.subtask(v, subtask); t != nil {
+		t.now.accumulators = values
+	}
+}
+
 // waiting says what a job that makes no progress waits for (P-6), "" if it does not wait.
 func (x *ExecutionGraph) waiting(now time.Time) string {
 	switch x.Status() {

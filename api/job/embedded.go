@@ -14,6 +14,8 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/accumulators"
+	"github.com/flink-go/flink-go/internal/drops"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/cluster"
@@ -97,6 +99,7 @@ func resultOf(id core.JobID, r *pb.RequestJobResultResponse) (*Result, error) {
 	if err != nil {
 		return nil, &ExecutionError{JobID: id, Status: core.JobSuspended, Err: err}
 	}
+	values, dropped := summarizeDrops(os.Stderr, accumulators.FromProto(r.GetAccumulators()))
 	if status != core.JobFinished {
 		failed := &ExecutionError{JobID: id, Status: status}
 		if f := r.GetFailure(); f != nil {
@@ -105,14 +108,12 @@ func resultOf(id core.JobID, r *pb.RequestJobResultResponse) (*Result, error) {
 		return nil, failed
 	}
 	result := &Result{JobID: id, Status: status, Runtime: time.Duration(r.GetNetRuntimeMillis()) * time.Millisecond}
-	for _, a := range r.GetAccumulators() {
-		result.Accumulators = append(result.Accumulators, core.Accumulator{Name: a.GetName(), Kind: a.GetKind(), Value: a.GetValue()})
-	}
+	result.Accumulators, result.Drops = values, dropped
 	return result, nil
 }
 
 // embeddedLog is quiet unless the user asks: standard error belongs to the program, and how its job ends Execute says.
-// Restarts are told, for a job that restarts does not end.
+// Restarts are told, for a job that restarts does not end, and so are dropped records.
 func embeddedLog(c *conf.Config, job *graph.JobGraph) *slog.Logger {
 	text, set := conf.EnvLogLevel.Lookup(c)
 	if !set && job.Config.Restart.Type != "none" {
@@ -121,6 +122,9 @@ func embeddedLog(c *conf.Config, job *graph.JobGraph) *slog.Logger {
 	level := map[string]slog.Level{"TRACE": slog.LevelDebug, "DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo, "WARN": slog.LevelWarn, "ERROR": slog.LevelError}
 	if l, known := level[text]; set && known {
 		return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: l}))
+	}
+	if !set {
+		return slog.New(drops.WarningsOnly(slog.NewTextHandler(os.Stderr, nil)))
 	}
 	return slog.New(slog.DiscardHandler)
 }

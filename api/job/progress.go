@@ -25,10 +25,11 @@ type progress struct {
 	lastState string // what the last plain line said besides numbers
 	lastPlain time.Time
 	silent    time.Time // since when the JobManager does not answer; zero if it does
+	drops     dropWatch
 }
 
 func newProgress(out *os.File) *progress {
-	return &progress{out: out, live: term.IsTerminal(int(out.Fd()))}
+	return &progress{out: out, live: term.IsTerminal(int(out.Fd())), drops: dropWatch{warned: map[string]int64{}}}
 }
 
 // first is when the first look is due: a job of a moment shows none.

@@ -15,6 +15,7 @@ type Result struct {
 	Runtime      time.Duration  // from its start to its end, restarts included
 	Accumulators Accumulators   // merged over all subtasks; empty for a detached submission
 	Detached     bool           // the job was submitted and not waited for
+	Drops        []Drop         // late, skipped and missing records; also printed on stderr
 }
 
 // Accumulators are the accumulators of a job, sorted by name.

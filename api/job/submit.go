@@ -122,6 +122,7 @@ func (a *attachment) wait(ctx context.Context) (*Result, error) {
 		case o := <-ended:
 			show.done()
 			if canceling {
+				summarizeDrops(a.err, o.result.Accumulators)
 				return nil, errInterrupted
 			}
 			if o.err != nil {
@@ -132,6 +133,7 @@ func (a *attachment) wait(ctx context.Context) (*Result, error) {
 			polled, stop := context.WithTimeout(waiting, show.every())
 			if p, err := a.client.Progress(polled, a.job); err == nil {
 				show.update(p)
+				show.pollDrops(polled, a.client, a.job)
 			} else if len(ended) == 0 {
 				show.lost(err)
 			}
@@ -168,10 +170,12 @@ func (a *attachment) wait(ctx context.Context) (*Result, error) {
 
 // finish prints what Flink's client prints, and makes the result.
 func (a *attachment) finish(r rest.Result) (*Result, error) {
+	var dropped []Drop
+	r.Accumulators, dropped = summarizeDrops(a.err, r.Accumulators)
 	switch r.Status {
 	case core.JobFinished:
 		_, _ = fmt.Fprint(a.out, summary(r))
-		return &Result{JobID: a.job, Status: r.Status, Runtime: r.Runtime, Accumulators: r.Accumulators}, nil
+		return &Result{JobID: a.job, Status: r.Status, Runtime: r.Runtime, Accumulators: r.Accumulators, Drops: dropped}, nil
 	case core.JobFailed:
 		failed := &ExecutionError{JobID: a.job, Status: r.Status}
 		if r.Failure != nil {

@@ -6,13 +6,18 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/accumulators"
 )
 
 // Accumulators collect a value in each subtask; values of one name and kind are merged over all subtasks and
 // returned with the job's result. A subtask's own value is read and written on its task's goroutine; an empty one
 // leaves the merged value as it is. Functions of one task that ask for the same name share the accumulator.
+//
+// Values are part of checkpoints. After a failover or a rescale of the same job, the checkpointed value replaces what
+// Open has added.
 
 // IntCounter counts; the job's value is the sum.
 type IntCounter struct{ n int64 }
@@ -25,6 +30,12 @@ func (*IntCounter) Kind() string { return "IntCounter" }
 
 // JSON is the number.
 func (a *IntCounter) JSON() string { return strconv.FormatInt(a.n, 10) }
+
+// RestoreJSON is how the runtime sets the value from a checkpoint.
+func (a *IntCounter) RestoreJSON(values []string) error {
+	*a = IntCounter{}
+	return accumulators.Each(values, a.Add)
+}
 
 // LongCounter counts; the job's value is the sum.
 type LongCounter struct{ n int64 }
@@ -41,6 +52,12 @@ func (*LongCounter) Kind() string { return "LongCounter" }
 // JSON is the number.
 func (a *LongCounter) JSON() string { return strconv.FormatInt(a.n, 10) }
 
+// RestoreJSON is how the runtime sets the value from a checkpoint.
+func (a *LongCounter) RestoreJSON(values []string) error {
+	*a = LongCounter{}
+	return accumulators.Each(values, a.Add)
+}
+
 // LongSum64 is a sum modulo 2^64, for checksums that do not depend on order.
 type LongSum64 struct{ n uint64 }
 
@@ -55,6 +72,12 @@ func (*LongSum64) Kind() string { return "LongSum64" }
 
 // JSON is the number.
 func (a *LongSum64) JSON() string { return strconv.FormatUint(a.n, 10) }
+
+// RestoreJSON is how the runtime sets the value from a checkpoint.
+func (a *LongSum64) RestoreJSON(values []string) error {
+	*a = LongSum64{}
+	return accumulators.Each(values, a.Add)
+}
 
 // LongMin keeps the least value. Without any it is the largest int64, as Flink's, which changes no minimum.
 type LongMin struct {
@@ -75,6 +98,12 @@ func (*LongMin) Kind() string { return "LongMin" }
 // JSON is the number.
 func (a *LongMin) JSON() string { return orElse(a.n, a.set, math.MaxInt64) }
 
+// RestoreJSON is how the runtime sets the value from a checkpoint.
+func (a *LongMin) RestoreJSON(values []string) error {
+	*a = LongMin{}
+	return accumulators.Each(values, a.Add)
+}
+
 // LongMax keeps the largest value. Without any it is the least int64, as Flink's, which changes no maximum.
 type LongMax struct {
 	n   int64
@@ -93,6 +122,12 @@ func (*LongMax) Kind() string { return "LongMax" }
 
 // JSON is the number.
 func (a *LongMax) JSON() string { return orElse(a.n, a.set, math.MinInt64) }
+
+// RestoreJSON is how the runtime sets the value from a checkpoint.
+func (a *LongMax) RestoreJSON(values []string) error {
+	*a = LongMax{}
+	return accumulators.Each(values, a.Add)
+}
 
 func orElse(n int64, set bool, empty int64) string {
 	if !set {
@@ -116,6 +151,19 @@ func (a *Double) JSON() string {
 		return string(b)
 	}
 	return strconv.Quote(strconv.FormatFloat(a.x, 'g', -1, 64))
+}
+
+// RestoreJSON is how the runtime sets the value from a checkpoint.
+func (a *Double) RestoreJSON(values []string) error {
+	*a = Double{}
+	for _, text := range values {
+		x, err := strconv.ParseFloat(strings.Trim(text, `"`), 64)
+		if err != nil {
+			return err
+		}
+		a.Add(x)
+	}
+	return nil
 }
 
 // Histogram counts how often each value came.
@@ -147,6 +195,16 @@ func (a *Histogram) JSON() string {
 	return string(append(b, '}'))
 }
 
+// RestoreJSON is how the runtime sets the value from a checkpoint.
+func (a *Histogram) RestoreJSON(values []string) error {
+	a.counts = map[int]int64{}
+	return accumulators.Each(values, func(counts map[int]int64) {
+		for value, n := range counts {
+			a.counts[value] += n
+		}
+	})
+}
+
 // List collects values; it is for few, because all travel with every report of the task.
 type List struct{ items []json.RawMessage }
 
@@ -173,6 +231,12 @@ func (a *List) JSON() string {
 		b = append(b, item...)
 	}
 	return string(append(b, ']'))
+}
+
+// RestoreJSON is how the runtime sets the value from a checkpoint.
+func (a *List) RestoreJSON(values []string) error {
+	*a = List{}
+	return accumulators.Each(values, func(items []json.RawMessage) { a.items = append(a.items, items...) })
 }
 
 // accumulate registers an accumulator in the task; a name in use by another kind fails the attempt.

@@ -4,7 +4,8 @@
 //	stream.To(counts, file.WriteJSON[Count]("out"))
 //
 // A source finds its files in subtask 0 and cuts them into splits, ranges of bytes that any subtask may read; small
-// files share a split. Compressed files are read whole. The files must be there on every machine that runs the job.
+// files share a split unless splits have watermarks. Compressed files are read whole. The files must be there on every
+// machine that runs the job.
 //
 // A sink writes part files, hidden while they are in progress and renamed when they are complete.
 //

@@ -41,6 +41,7 @@ type inbox struct {
 	err         error  // the task must fail
 
 	missing uint64 // records that nobody has any more
+	losses  []loss // that the task is yet to report
 
 	connections int
 	clients     int    // that have not heard that their publisher knows that the source has read everything
@@ -60,6 +61,7 @@ type received struct {
 	generation  int64        // of the publisher that was connected last: frames of earlier ones are dropped
 	generations []generation // nil: none was connected yet
 	final       uint64
+	cutShort    bool // the loss of its end was noted
 }
 
 // inbound is one frame, the beginning of a connection, or a latency marker.
@@ -208,7 +210,7 @@ func (in *inbox) welcomed(w *welcome, from *NettyClientHandler) {
 		r.shares, r.generation, r.generations = slices.Clone(s.Shares), w.Generation, s.Generations
 		if m := s.Missing; m != nil {
 			in.missing += m.Last - m.First + 1
-			in.log.Warn("records are missing: they were not kept until now", "topic", in.hello.Topic, "publisherSubtask", s.ID.Subtask, "first", m.First, "last", m.Last)
+			in.lose(s.ID, m.Last-m.First+1, m.Last)
 		}
 	}
 	in.look()
@@ -261,7 +263,10 @@ func (in *inbox) ended(all map[streamID]StreamEnd) error {
 				return fmt.Errorf("subtask %d of topic %q has ended, and what this job has yet to read of it is not kept any more: let the source go on by netty.OnMissing or %s, or start the job anew",
 					id.Subtask, in.hello.Topic, keyMissing)
 			}
-			in.log.Warn("records are missing: they were not kept until now", "topic", in.hello.Topic, "publisherSubtask", id.Subtask, "last", end.Number)
+			if !r.cutShort {
+				r.cutShort = true
+				in.lose(id, 0, end.Number)
+			}
 		}
 		r.generations = []generation{}
 		for _, s := range r.shares {

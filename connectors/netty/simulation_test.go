@@ -763,8 +763,8 @@ func (k *simTask) OnIdle(fn func())                             { k.idlers = app
 func (k *simTask) Throttle(full func() bool)                    { k.full = append(k.full, full) }
 func (k *simTask) Yield()                                       { panic("nothing yields here") }
 func (k *simTask) Metrics(core.OperatorID) operator.MetricGroup { return operator.Unmeasured{} }
-func (k *simTask) Accumulate(string, operator.Accumulator) (operator.Accumulator, error) {
-	return nil, errors.ErrUnsupported
+func (k *simTask) Accumulate(_ string, a operator.Accumulator) (operator.Accumulator, error) {
+	return a, nil
 }
 
 // The task is what lies between sources and sinks: it marks each record as made by this attempt, in 8 bits of the job.

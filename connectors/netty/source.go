@@ -367,6 +367,7 @@ func (s *NettySource[T]) turn() (int64, stream.Status, error) {
 // read takes one item.
 func (s *NettySource[T]) read(i *inbound) (int64, stream.Status, error) {
 	if i.welcome != nil {
+		s.in.reportLosses(s.ctx)
 		return 0, stream.Record, s.connected(i)
 	}
 	if i.latency != nil {
@@ -374,6 +375,7 @@ func (s *NettySource[T]) read(i *inbound) (int64, stream.Status, error) {
 		return 0, stream.Record, nil
 	}
 	if i.gone != nil {
+		s.in.reportLosses(s.ctx)
 		if err := s.without(i.gone); err != nil {
 			return 0, stream.Record, err
 		}
@@ -629,7 +631,7 @@ func (s *NettySource[T]) conclude(w *welcome, f *findings) error {
 		return fmt.Errorf("topic %q is published anew, not from the checkpoint of the run that this job has read: start the publisher from its savepoint, or this job anew, or let the source go on by netty.OnMissing or %s",
 			s.topic, keyMissing)
 	default:
-		s.ctx.Log().Warn("the topic is published anew, not from the checkpoint of the run that this job has read: it goes on with what comes now", "topic", s.topic)
+		s.ctx.ReportMissing(0, fmt.Errorf("topic %q: the publisher restarted without its state", s.topic))
 		s.firm = slices.DeleteFunc(s.firm, func(at shares) bool { return slices.Contains(f.anew, at.ID) })
 	}
 	s.catchUp()

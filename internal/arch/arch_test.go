@@ -60,16 +60,19 @@ var layers = map[string][]string{
 		"runtime/checkpoint/storage/hdfs"},
 	"runtime/checkpoint/statefile": {"core", "graph/snapshot", "rpc/proto", "runtime/checkpoint/storage"},
 	"runtime/task": {"core", "graph", "graph/keyed", "graph/operator", "graph/snapshot", "internal/frame", "runtime/checkpoint", "runtime/checkpoint/statefile",
-		"runtime/checkpoint/storage", "runtime/network", "rpc/proto"},
+		"runtime/checkpoint/storage", "runtime/network", "rpc/proto",
+		"internal/accumulators"},
 	"runtime/state/": {"core", "internal/state", "graph/codec", "graph/keyed", "graph/snapshot", "runtime/state/hashlog"},
 	"runtime/driver": {"core", "slots"},
 	"runtime/worker": {"core", "internal/state", "conf", "graph", "graph/keyed", "graph/operator", "graph/preview", "graph/snapshot", "internal/certs", "rpc", "rpc/proto", "runtime/checkpoint", "runtime/checkpoint/statefile",
-		"runtime/checkpoint/storage", "runtime/metrics", "runtime/network", "runtime/profile", "runtime/registry", "runtime/task"},
+		"runtime/checkpoint/storage", "runtime/metrics", "runtime/network", "runtime/profile", "runtime/registry", "runtime/task",
+		"internal/accumulators"},
 	"runtime/dispatcher": {"core", "graph", "rpc", "rpc/proto", "scheduler", "runtime/checkpoint", "runtime/checkpoint/storage",
 		"runtime/registry", "internal/jobcheck", "internal/jobmasterapi"},
 	"runtime/resourcemanager": {"core", "rpc", "rpc/proto", "slots", "runtime/driver"},
 	"runtime/jobmaster": {"core", "graph", "rpc", "rpc/proto", "scheduler", "slots", "runtime/checkpoint", "runtime/checkpoint/statefile",
-		"runtime/checkpoint/storage", "runtime/registry", "internal/jobmasterapi"},
+		"runtime/checkpoint/storage", "runtime/registry", "internal/jobmasterapi",
+		"internal/accumulators"},
 	"runtime/taskexecutor": {"core", "graph", "rpc", "rpc/proto", "slots", "runtime/checkpoint/storage", "runtime/registry", "runtime/worker"},
 	// The child-process implementation of the TaskExecutor's Workers.
 	"runtime/taskexecutor/process": {"core", "graph", "rpc", "rpc/proto", "internal/landlock", "runtime/blob", "runtime/registry", "runtime/taskexecutor", "runtime/worker"},
@@ -79,7 +82,8 @@ var layers = map[string][]string{
 
 	"api": {},
 	"api/stream": {"core", "graph", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream/state", "rpc/proto", "internal/operators",
-		"internal/drops", "internal/sources"},
+		"internal/drops", "internal/sources",
+		"internal/accumulators"},
 	// Descriptors of state, which the functions of a program declare.
 	"api/stream/state":  {"core", "internal/state", "graph/codec", "graph/keyed", "graph/snapshot"},
 	"api/stream/window": {"graph/keyed", "api/stream", "api/stream/state", "internal/operators", "internal/windowing"},
@@ -90,7 +94,8 @@ var layers = map[string][]string{
 	"internal/windowing": {"core", "graph/operator", "graph/snapshot", "api/stream", "api/stream/state",
 		"internal/drops", "internal/operators", "internal/state"},
 	"api/job": {"core", "conf", "graph", "rpc", "rpc/proto", "api/stream", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage",
-		"runtime/state/pebble", "runtime/task", "runtime/worker"},
+		"runtime/state/pebble", "runtime/task", "runtime/worker",
+		"internal/drops", "internal/accumulators"},
 
 	"internal/operators": {"core", "graph/operator", "graph/snapshot", "internal/drops", "internal/records", "internal/state",
 		"api/stream/state"},
@@ -112,8 +117,10 @@ var layers = map[string][]string{
 	// A program that is measured.
 	"bench/pipeline": {"core", "api/job", "api/stream", "connectors/datagen", "connectors/netty", "test/chaos/machine"},
 
-	"internal/sources": {"core", "graph/operator", "graph/snapshot", "rpc/proto", "internal/operators"},
-	"internal/drops":   {"core", "graph/operator"},
+	"internal/sources":      {"core", "graph/operator", "graph/snapshot", "rpc/proto", "internal/operators"},
+	"internal/accumulators": {"core", "graph", "rpc/proto"},
+	"internal/drops": {"core", "graph/operator",
+		"internal/accumulators"},
 
 	// Kits that only tests import.
 	"internal/certs/certstest":          {"internal/certs"},

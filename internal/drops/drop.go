@@ -35,7 +35,7 @@ var dropTexts = map[Reason]struct{ what, cause string }{
 		"the slide is larger than the window size, or the assigner returned no window"},
 	Failed:    {"skipped %d failed record%s", "its function failed and its error policy is Skip"},
 	Malformed: {"skipped %d malformed record%s", "the input could not be decoded and the source is set to skip"},
-	Missing:   {"missed %d record%s", "the publisher discarded them while this job was slow or disconnected"},
+	Missing:   {"missed up to %d record%s", "they were discarded upstream while this job was slow or disconnected"},
 	Gap: {"skipped %d gap%s of unknown size",
 		"the publisher restarted without its state, or the input was removed before it was read"},
 }

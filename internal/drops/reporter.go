@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/accumulators"
 )
 
 const (
@@ -96,6 +97,12 @@ func (*tally) Kind() string { return "LongCounter" }
 
 // JSON implements operator.Accumulator.
 func (t *tally) JSON() string { return strconv.FormatInt(t.count, 10) }
+
+// RestoreJSON implements accumulators.Restorable.
+func (t *tally) RestoreJSON(values []string) error {
+	t.count = 0
+	return accumulators.Each(values, func(n int64) { t.count += n })
+}
 
 func (t *tally) warningDue(now time.Time) bool {
 	if t.count/warnGrowth < t.warnedCount && now.Sub(t.warnedAt) < warnInterval {

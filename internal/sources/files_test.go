@@ -42,19 +42,19 @@ func TestOrderedFilesAreNeverLate(t *testing.T) {
 	eager := byTime.Punctuated(func(_ *event, ts int64) (int64, bool) { return ts - 1, true })
 	for name, c := range map[string]struct {
 		events     func(*stream.Env) *stream.Stream[event]
-		watermarks bool // before the end of input, at any parallelism
+		timelyUpTo int // the highest parallelism at which watermarks must precede the end of input
 	}{
 		"source": {func(env *stream.Env) *stream.Stream[event] {
 			return stream.From(env, file.JSON[event](jsonDir, file.SplitSize(4000)))
-		}, true},
-		"chained":    {parsed, true},
-		"unchained":  {func(env *stream.Env) *stream.Stream[event] { return parsed(env.DisableChaining()) }, false},
-		"rebalanced": {func(env *stream.Env) *stream.Stream[event] { return stream.Rebalance(parsed(env)) }, false},
+		}, 3},
+		"chained":    {parsed, 3},
+		"unchained":  {func(env *stream.Env) *stream.Stream[event] { return parsed(env.DisableChaining()) }, 1},
+		"rebalanced": {func(env *stream.Env) *stream.Stream[event] { return stream.Rebalance(parsed(env)) }, 1},
 		"second EventTime": {func(env *stream.Env) *stream.Stream[event] {
 			events := parsed(env)
 			stream.Discard(stream.EventTime(events, byTime))
 			return events
-		}, false},
+		}, 0},
 	} {
 		for _, parallelism := range []int{1, 3} {
 			var records, late, timely atomic.Int64
@@ -71,7 +71,7 @@ func TestOrderedFilesAreNeverLate(t *testing.T) {
 				}))
 			})
 			check(t, err)
-			if records.Load() != 6000 || late.Load() > 0 || (c.watermarks || parallelism == 1) && timely.Load() == 0 {
+			if records.Load() != 6000 || late.Load() > 0 || parallelism <= c.timelyUpTo && timely.Load() == 0 {
 				t.Errorf("%s at parallelism %d: %d records, %d late, %d ahead of a watermark",
 					name, parallelism, records.Load(), late.Load(), timely.Load())
 			}

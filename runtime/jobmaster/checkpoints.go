@@ -301,6 +301,7 @@ func (c *checkpoints) completed(e checkpoint.NotifyCompleted) {
 
 // write makes a checkpoint durable.
 func (c *checkpoints) write(e checkpoint.WriteMetadata) {
+	c.m.snapshotFinished(e.Metadata)
 	id := e.Metadata.GetCheckpoint()
 	ctx, giveUp := context.WithTimeout(context.Background(), c.settings.Timeout)
 	w := &metadataWrite{giveUp, make(chan struct{})}

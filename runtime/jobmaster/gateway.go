@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/accumulators"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/scheduler"
@@ -282,7 +283,7 @@ func (m *JobMaster) sourceEvent(id core.ExecutionAttemptID, e *pb.OperatorEvent)
 	return nil
 }
 
-func taskUpdate(attempt *pb.ExecutionAttemptID, state string, io *pb.IOMetrics, accumulators []*pb.Accumulator) (scheduler.TaskUpdate, error) {
+func taskUpdate(attempt *pb.ExecutionAttemptID, state string, io *pb.IOMetrics, values []*pb.Accumulator) (scheduler.TaskUpdate, error) {
 	id, err := attemptFromProto(attempt)
 	if err != nil {
 		return scheduler.TaskUpdate{}, err
@@ -300,9 +301,7 @@ func taskUpdate(attempt *pb.ExecutionAttemptID, state string, io *pb.IOMetrics, 
 		},
 		HasIO: io != nil,
 	}
-	for _, a := range accumulators {
-		u.Accumulators = append(u.Accumulators, core.Accumulator{Name: a.GetName(), Kind: a.GetKind(), Value: a.GetValue()})
-	}
+	u.Accumulators = accumulators.FromProto(values)
 	return u, nil
 }
 

@@ -238,6 +238,7 @@ func (c *checkpoints) takeOver(kept []keptCheckpoint) error {
 		c.restored = latest.Folder
 	}
 	c.m.log.Info("job is taken over", "folder", latest.Folder, keyCheckpoint, latest.ID, "kind", latest.Kind)
+	c.m.restoreFinished(latest.meta)
 	return c.m.restoreSources(latest.meta)
 }
 

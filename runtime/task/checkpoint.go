@@ -58,6 +58,8 @@ type contribution struct {
 	metrics  *pb.CheckpointMetrics
 	synced   time.Time // the end of the part during which the task stood still
 	ctx      context.Context
+
+	accumulators []*pb.Accumulator
 }
 
 // TriggerCheckpoint begins a checkpoint at a task that has no running input. One whose input still runs takes it when
@@ -202,7 +204,8 @@ func (t *Task) checkpoint(al *alignment) {
 		o.Barrier(b)
 	}
 	if len(t.nodes) == 0 {
-		t.report(CheckpointReport{Checkpoint: b.ID, Snapshot: &pb.TaskSnapshot{Subtask: int32(t.cfg.Attempt.Subtask), Finished: true}, Metrics: m})
+		s := &pb.TaskSnapshot{Subtask: int32(t.cfg.Attempt.Subtask), Finished: true, Accumulators: t.snapshotAccumulators()}
+		t.report(CheckpointReport{Checkpoint: b.ID, Snapshot: s, Metrics: m})
 		return
 	}
 	c, err := t.contribute(b)
@@ -272,6 +275,7 @@ func (t *Task) contribute(b *operator.Barrier) (_ *contribution, err error) {
 			}
 		}
 	}
+	c.accumulators = t.snapshotAccumulators() // last: functions may add to them in SnapshotState
 	return c, nil
 }
 
@@ -409,6 +413,7 @@ func (t *Task) finishContribution(c *contribution) {
 		case err != nil:
 			t.report(CheckpointReport{Checkpoint: id, Declined: declined(c.barrier, err), Metrics: c.metrics})
 		default:
+			s.Accumulators = c.accumulators
 			t.report(CheckpointReport{Checkpoint: id, Snapshot: s, Metrics: c.metrics})
 		}
 		t.gate.Run(func() {

@@ -7,6 +7,7 @@ import (
 	"github.com/flink-go/flink-go/graph/keyed"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/accumulators"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
@@ -45,6 +46,8 @@ type Restored struct {
 	// Files reads the files of a store on disk. Reuse says that checkpoints of the task may refer to them.
 	Files keyed.Files
 	Reuse bool
+	// Accumulators is nil if the checkpoint is of another job.
+	Accumulators *accumulators.Restored
 }
 
 // CheckpointReport is what a task says about a checkpoint: one of Snapshot, Declined and Waits is set.

@@ -64,7 +64,7 @@ func (h handle) Accumulate(name string, a operator.Accumulator) (operator.Accumu
 		return have.acc, nil
 	}
 	t.accs = append(t.accs, accumulator{name, a})
-	return a, nil
+	return a, t.carried.Into(name, a)
 }
 
 // timer is a function that is due at an instant since the task's start.

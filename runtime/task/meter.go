@@ -1,7 +1,6 @@
 package task
 
 import (
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -182,36 +181,4 @@ func (t *Task) publishUsage() {
 	}
 	t.meter.used.Store(int64(used))
 	t.meter.credits.Store(int64(credits))
-}
-
-// accumulator is one accumulator of the subtask.
-type accumulator struct {
-	name string
-	acc  operator.Accumulator
-}
-
-// MaxAccumulators bounds the accumulators of one subtask, in bytes of JSON: they travel with each heartbeat, and with
-// the end of the subtask in one message.
-const MaxAccumulators = 8 << 20
-
-// readAccumulators keeps a copy for Report. It runs on the task's goroutine, which it ends if they are too large.
-func (t *Task) readAccumulators() {
-	t.mu.Lock()
-	accs := t.accs
-	t.accsAsked = false
-	t.mu.Unlock()
-	if len(accs) == 0 {
-		return
-	}
-	values, size := make([]core.Accumulator, len(accs)), 0
-	for i, a := range accs {
-		values[i] = core.Accumulator{Name: a.name, Kind: a.acc.Kind(), Value: a.acc.JSON()}
-		if size += len(a.name) + len(values[i].Value); size > MaxAccumulators {
-			t.unwind(core.E("read accumulator", core.UserCode, a.name, fmt.Errorf(
-				"accumulators take %d bytes with this one, which has %d; a subtask may have %d", size, len(values[i].Value), MaxAccumulators)))
-		}
-	}
-	t.mu.Lock()
-	t.lastAccs = values
-	t.mu.Unlock()
 }

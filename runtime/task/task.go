@@ -15,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/accumulators"
 	"github.com/flink-go/flink-go/runtime/network"
 )
 
@@ -55,8 +56,9 @@ type Task struct {
 	accs      []accumulator
 	lastAccs  []core.Accumulator // as read last on the task's goroutine
 	accsAsked bool
-	deaf      bool  // failures of others are kept in unheard
-	unheard   error // the first of them
+	carried   *accumulators.Restored // set once the operators are open
+	deaf      bool                   // failures of others are kept in unheard
+	unheard   error                  // the first of them
 	// contributions to checkpoints that are under way, by checkpoint
 	contributions map[int64]context.CancelCauseFunc
 
@@ -348,6 +350,9 @@ func (t *Task) work() error {
 		}
 	}
 	if err := t.load(); err != nil {
+		return err
+	}
+	if err := t.restoreAccumulators(); err != nil {
 		return err
 	}
 	if t.ending.Load() {

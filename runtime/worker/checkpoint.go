@@ -15,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/graph/keyed"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/accumulators"
 	"github.com/flink-go/flink-go/internal/state"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
@@ -114,13 +115,15 @@ func (c *checkpointing) of(in *pb.CheckpointContext, v *graph.JobVertex, subtask
 		},
 	}
 	if in.GetRestore() != "" {
-		cfg.Restore = func(ctx context.Context) (*task.Restored, error) { return c.restore(ctx, in, v) }
+		cfg.Restore = func(ctx context.Context) (*task.Restored, error) { return c.restore(ctx, in, v, subtask) }
 	}
 	return cfg
 }
 
 // restore returns what a checkpoint has of the operators of a vertex.
-func (c *checkpointing) restore(ctx context.Context, in *pb.CheckpointContext, v *graph.JobVertex) (*task.Restored, error) {
+func (c *checkpointing) restore(
+	ctx context.Context, in *pb.CheckpointContext, v *graph.JobVertex, subtask int,
+) (*task.Restored, error) {
 	if c.copies != nil {
 		c.copies.doubt()
 	}
@@ -141,6 +144,9 @@ func (c *checkpointing) restore(ctx context.Context, in *pb.CheckpointContext, v
 		// What belongs to another job, or to the user, may be gone at any time, and files are shared within one folder.
 		Reuse: m.GetKind() == operator.Checkpoint.String() && own && c.beside(in),
 		Files: restoredFiles{source},
+	}
+	if own {
+		r.Accumulators = accumulators.Of(m, v, subtask)
 	}
 	for i := range v.Operators {
 		id := v.Operators[i].ID

@@ -3,13 +3,13 @@ package worker
 import (
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/accumulators"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/metrics"
 	"github.com/flink-go/flink-go/runtime/network"
@@ -61,7 +61,7 @@ func (e taskEvents) StateChanged(id core.ExecutionAttemptID, state core.Executio
 	if state.Terminal() {
 		<-t.started
 		r := t.Task.Report()
-		m.Io, m.Accumulators = ioToProto(r.IO), accumulatorsToProto(r.Accumulators)
+		m.Io, m.Accumulators = ioToProto(r.IO), accumulators.ToProto(r.Accumulators)
 	}
 	t.events.TaskState(m)
 }
@@ -87,7 +87,7 @@ func (t *runningTask) Report(metricsToo bool) (*pb.TaskReport, []*pb.MetricGroup
 		Attempt:      AttemptToProto(r.Attempt),
 		State:        r.State.String(),
 		Io:           ioToProto(r.IO),
-		Accumulators: accumulatorsToProto(r.Accumulators),
+		Accumulators: accumulators.ToProto(r.Accumulators),
 	}
 	own := []*pb.MetricVariable{
 		metrics.Var(metrics.VarJob, t.job.ID.String()), metrics.Var(metrics.VarJobName, t.job.Name),
@@ -128,14 +128,6 @@ func ioToProto(m core.IOMetrics) *pb.IOMetrics {
 		IdleMillis:          m.IdleMillis,
 		BackpressuredMillis: m.BackpressuredMillis,
 	}
-}
-
-func accumulatorsToProto(list []core.Accumulator) []*pb.Accumulator {
-	out := make([]*pb.Accumulator, len(list))
-	for i, a := range list {
-		out[i] = &pb.Accumulator{Name: strings.ToValidUTF8(a.Name, "?"), Kind: a.Kind, Value: strings.ToValidUTF8(a.Value, "?")}
-	}
-	return out
 }
 
 // maxAccumulators bounds, in bytes, the accumulators in one message. Those of one subtask fit, see task.MaxAccumulators.
