@@ -103,6 +103,23 @@ func TestTableIsAMap(t *testing.T) {
 	})
 }
 
+// Keys are compared in several ways, by their layout. With one hash for all, only that comparison tells them apart.
+func TestCollidingKeysStayApart(t *testing.T) {
+	distinctKeys(t, "", "a", "ab")
+	distinctKeys(t, [2]int64{0, 0}, [2]int64{0, 1}, [2]int64{1, 0})
+	distinctKeys(t, [3]int32{0, 0, 0}, [3]int32{0, 0, 1}, [3]int32{1, 0, 0})
+}
+
+func distinctKeys[K comparable](t *testing.T, keys ...K) {
+	t.Helper()
+	table, _ := newTable[K, struct{}](t)
+	for i := range 2 * len(keys) {
+		if _, isNew := table.Ref(&keys[i%len(keys)], 0); isNew != (i < len(keys)) {
+			t.Errorf("access %d to %v: new is %v", i, keys, isNew)
+		}
+	}
+}
+
 func TestInsertionOrderAndStablePointers(t *testing.T) {
 	table, hash := newTable[int, int](t)
 	const n = 200_000

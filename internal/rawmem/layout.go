@@ -11,6 +11,7 @@ const wordSize = unsafe.Sizeof(uintptr(0))
 type Layout struct {
 	size     uintptr
 	word     bool // see IsWord
+	pair     bool // see IsPair
 	text     bool // see IsString
 	id       TypeID
 	pointers []uintptr // offsets of the pointers in a T
@@ -31,7 +32,8 @@ func LayoutOf(t reflect.Type) Layout {
 	if t.Comparable() {
 		l.parts = comparedParts(nil, t, 0)
 	}
-	l.word = l.size == 8 && l.pointers == nil && len(l.parts) == 1 && l.parts[0] == comparedPart{size: 8}
+	bytewise := l.pointers == nil && len(l.parts) == 1 && l.parts[0] == comparedPart{size: l.size}
+	l.word, l.pair = bytewise && l.size == 8, bytewise && l.size == 16
 	l.text = t.Kind() == reflect.String
 	return l
 }
@@ -67,6 +69,9 @@ func (l *Layout) HasPointers() bool { return l.pointers != nil }
 
 // IsWord reports whether a T can be copied and compared as a uint64.
 func (l *Layout) IsWord() bool { return l.word }
+
+// IsPair reports whether a T can be copied and compared as a [2]uint64.
+func (l *Layout) IsPair() bool { return l.pair }
 
 // IsString reports whether T is a string type.
 func (l *Layout) IsString() bool { return l.text }

@@ -35,6 +35,8 @@ func (g *group) find(key *rawmem.Layout, k rawmem.Pointer, low uint32) (number u
 				equal = *(*uint64)(e) == *(*uint64)(k)
 			case key.IsString():
 				equal = *(*string)(e) == *(*string)(k)
+			case key.IsPair():
+				equal = *(*[2]uint64)(e) == *(*[2]uint64)(k)
 			default:
 				equal = key.Equal(e, k)
 			}

@@ -138,9 +138,12 @@ func (s *Store) Each(yield func(k, v any) bool) {
 func (s *Store) EachOnHeap(groups core.KeyGroupRange, yield func(k, v any) bool) {
 	for i := groups.From; i < groups.To; i++ {
 		g := &s.groups[i-s.owned.From]
-		for number := uint32(0); number < g.used; number++ {
-			if e := g.at(number); g.has(number) && !yield(s.key.layout.Box(e), s.valueOf(e)) {
-				return
+		for chunk, number := 0, uint32(0); number < g.used; chunk++ {
+			first, n := g.chunks[chunk], chunkSize(chunk)
+			for j := 0; j < n && number < g.used; j, number = j+1, number+1 {
+				if e := g.elem.Index(first, j); g.has(number) && !yield(s.key.layout.Box(e), s.valueOf(e)) {
+					return
+				}
 			}
 		}
 	}

@@ -52,7 +52,14 @@ func (e notOwnedError) Error() string {
 // insert adds a copy of the key at k, with a zero value, to group g.
 func (t *table) insert(g int, k rawmem.Pointer, hash uint64) (number uint32, entry rawmem.Pointer) {
 	number, entry = t.groups[g].insert(uint32(hash))
-	t.key.store(entry, k)
+	switch key := &t.key.layout; { // the most common keys save two calls
+	case key.IsWord():
+		*(*uint64)(entry) = *(*uint64)(k)
+	case key.IsPair():
+		*(*[2]uint64)(entry) = *(*[2]uint64)(k)
+	default:
+		t.key.store(entry, k)
+	}
 	t.live++
 	return number, entry
 }
