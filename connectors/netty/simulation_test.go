@@ -31,6 +31,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/simtest"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
@@ -50,7 +51,7 @@ func TestSimulatedPipelines(t *testing.T) {
 	for i := range *seeds {
 		seed := *first + uint64(i)
 		if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { simulate(t, seed) })
+			simtest.Run(t, seed, func(t *testing.T) { simulate(t, seed) })
 		}) {
 			failed = append(failed, seed)
 		}
@@ -59,7 +60,7 @@ func TestSimulatedPipelines(t *testing.T) {
 		}
 	}
 	if len(failed) > 0 {
-		t.Errorf("repeat with: go test ./connectors/netty -run Simulated -first %d -seeds 1 -loud", failed[0])
+		t.Error(simtest.Replay(t, "./connectors/netty", fmt.Sprintf("-first %d -seeds 1 -loud", failed[0])))
 	}
 }
 

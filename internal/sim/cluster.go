@@ -33,6 +33,7 @@ type Plan struct {
 	Lose, Repeat, Kill  int
 	Failover            int       // another JobManager leads
 	Steady              bool      // it does so only while all tasks run: then none of them may restart
+	Drain               bool      // Kill asks a TaskManager to stop instead
 	TaskFailures        int       // in all
 	Log                 io.Writer // of the components; nil: none
 	Program             *Program  // what the one job runs; nil: simulated tasks, which process nothing
@@ -405,6 +406,10 @@ func (c *cluster) kill(i int) error {
 	c.tms = slices.Delete(c.tms, i, i+1)
 	c.report.Killed++
 	_, _ = fmt.Fprintf(c.trace, "kill %s\n", tm.name)
+	if c.plan.Drain {
+		c.drain(tm)
+		return c.addTaskManager()
+	}
 	c.network.kill(tm.name)
 	c.world.nodeGone(tm.name)
 	if p := c.plan.Program; p != nil {
@@ -419,6 +424,25 @@ func (c *cluster) kill(i int) error {
 	}
 	c.finish(tm)
 	return c.addTaskManager()
+}
+
+// drainLimit is how long a TaskManager may take to stop.
+const drainLimit = 10 * time.Second
+
+// drain stops a TaskManager that is still connected.
+func (c *cluster) drain(tm *taskManager) {
+	c.wg.Go(func() {
+		late := time.AfterFunc(drainLimit, func() {
+			c.problem(fmt.Errorf("%s has not stopped after %s", tm.name, drainLimit))
+		})
+		defer late.Stop()
+		if err := tm.te.Close(context.Background()); err != nil {
+			c.problem(fmt.Errorf("stop %s: %w", tm.name, err))
+		}
+		c.network.kill(tm.name)
+		c.world.nodeGone(tm.name)
+	})
+	synctest.Wait()
 }
 
 // finish ends a process of which nobody hears any more.

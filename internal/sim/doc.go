@@ -3,8 +3,8 @@
 // them go. The driver chooses by a seed what happens next: deliver, lose, repeat, fail a task, kill a TaskManager.
 //
 // A run is single-threaded in effect: the driver releases one thing, waits until the bubble is quiet (synctest.Wait),
-// checks what must always hold, and goes on. A failing run prints its seed. The same seed takes the same decisions unless
-// two goroutines of one component race within one step: most seeds repeat exactly, a few only mostly.
+// checks what must always hold, and goes on. A failing run prints the command that replays it. With the seeded
+// runtime of internal/simtest a seed repeats every step; without it, goroutines that race within a step may vary.
 //
 // TestSeeds has tasks that process nothing, for slots and scheduling. In TestExactlyOnce a Program's tasks are real ones, with
 // data connections in memory and checkpoints on a Disk that fails, is slow and loses answers; TaskManagers that are cut off

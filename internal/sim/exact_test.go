@@ -2,35 +2,26 @@ package sim
 
 import (
 	"errors"
-	"fmt"
-	"runtime"
 	"testing"
-	"testing/cryptotest"
-	"testing/synctest"
 	"time"
+
+	"github.com/flink-go/flink-go/internal/simtest"
 )
 
 // TestExactlyOnce runs jobs of real tasks in simulated clusters in which messages are lost, repeated and reordered,
 // connections break, functions fail and TaskManagers are killed, and looks at what sinks committed: each record once,
 // each state of a key once (P-2, R-29, R-36, R-37, R-47, R-49; RELIABILITY.md 5).
 func TestExactlyOnce(t *testing.T) {
-	// On one processor goroutines take turns in nearly the same order each time, so that a seed can be repeated.
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	if *oneSeed != 0 {
-		exactSeed(t, *oneSeed, true)
-		return
+	onOneProcessor(t)
+	n := 300
+	if testing.Short() {
+		n /= 2
 	}
-	n := *seeds
-	if n == 0 {
-		n = 300
-		if testing.Short() {
-			n = 30
-		}
-	}
+	all := seedRange(n)
 	begin := time.Now()
 	var sum Report
-	for i := range n {
-		r := exactSeed(t, *firstOne+uint64(i), false)
+	for _, seed := range all {
+		r := exactSeed(t, seed)
 		sum.Steps += r.Steps
 		sum.Lost += r.Lost
 		sum.Killed += r.Killed
@@ -42,12 +33,12 @@ func TestExactlyOnce(t *testing.T) {
 		}
 	}
 	t.Logf("%d seeds, %.0f per second: %d steps, %d messages lost, %d TaskManagers killed, %d JobManagers replaced, %d jobs rescaled, %s simulated",
-		n, float64(n)/time.Since(begin).Seconds(), sum.Steps, sum.Lost, sum.Killed, sum.Failovers, sum.Rescaled, sum.Simulated.Round(time.Second))
+		len(all), float64(len(all))/time.Since(begin).Seconds(), sum.Steps, sum.Lost, sum.Killed, sum.Failovers, sum.Rescaled, sum.Simulated.Round(time.Second))
 }
 
-func exactSeed(t *testing.T, seed uint64, log bool) Report {
+func exactSeed(t *testing.T, seed uint64) Report {
 	t.Helper()
-	return judge(t, seed, log, fmt.Sprintf("repeat it by: go test ./internal/sim -run TestExactlyOnce -seed %d", seed), func(t *testing.T) *exact {
+	return judge(t, seed, *oneSeed != 0, replay(t, seed), func(t *testing.T) *exact {
 		return newExact(seed, t.TempDir)
 	})
 }
@@ -55,8 +46,7 @@ func exactSeed(t *testing.T, seed uint64, log bool) Report {
 // judge runs a scenario in a bubble, and looks at what it has committed and left. about is for the message of a failure.
 func judge(t *testing.T, seed uint64, log bool, about string, scenario func(t *testing.T) *exact) (r Report) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		cryptotest.SetGlobalRandom(t, seed)
+	simtest.Run(t, seed, func(t *testing.T) {
 		x := scenario(t)
 		plan := x.plan
 		if log {

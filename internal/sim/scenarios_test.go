@@ -61,7 +61,7 @@ func crashes(t *testing.T, who string, at Step, stride int, scenario func(t *tes
 }
 
 func onOneProcessor(t *testing.T) {
-	procs := runtime.GOMAXPROCS(1) // see TestExactlyOnce
+	procs := runtime.GOMAXPROCS(1) // goroutines then run in nearly the same order each time
 	t.Cleanup(func() { runtime.GOMAXPROCS(procs) })
 }
 

@@ -1,44 +1,31 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"testing"
-	"testing/cryptotest"
-	"testing/synctest"
 
 	"go.uber.org/goleak"
 
 	"github.com/flink-go/flink-go/internal/leaktest"
+	"github.com/flink-go/flink-go/internal/simtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(leaktest.Patient(m)) }
 
 var (
-	seeds    = flag.Int("seeds", 0, "how many seeds TestSeeds runs; 0: 300, or 60 with -short")
+	seeds    = flag.Int("seeds", 0, "number of seeds per test; 0: its default")
 	oneSeed  = flag.Uint64("seed", 0, "run this seed alone, with its log")
-	firstOne = flag.Uint64("first", 1, "the first seed of TestSeeds")
+	firstOne = flag.Uint64("first", 1, "the first seed")
 )
 
 // TestSeeds runs clusters in which messages are lost, repeated and reordered, tasks fail and TaskManagers are killed.
 // Every job must finish, and afterwards the views of all components agree (R-15 to, P-8).
 func TestSeeds(t *testing.T) {
-	if *oneSeed != 0 {
-		plan := DefaultPlan()
-		plan.Log = t.Output()
-		runSeed(t, *oneSeed, plan)
-		return
-	}
-	n := *seeds
-	if n == 0 {
-		n = 300
-		if testing.Short() {
-			n = 60
-		}
-	}
+	all := seedRange(300)
 	var sum Report
-	for i := range n {
-		seed := *firstOne + uint64(i)
+	for _, seed := range all {
 		r := runSeed(t, seed, DefaultPlan())
 		sum.Steps += r.Steps
 		sum.Lost += r.Lost
@@ -50,16 +37,38 @@ func TestSeeds(t *testing.T) {
 			return
 		}
 	}
-	t.Logf("%d seeds, %d steps, %d messages lost, %d repeated, %d TaskManagers killed, %d JobManagers replaced, %s simulated", n, sum.Steps, sum.Lost, sum.Repeated, sum.Killed, sum.Failovers, sum.Simulated)
+	t.Logf("%d seeds, %d steps, %d messages lost, %d repeated, %d TaskManagers killed, %d JobManagers replaced, %s simulated", len(all), sum.Steps, sum.Lost, sum.Repeated, sum.Killed, sum.Failovers, sum.Simulated)
+}
+
+// seedRange returns the seeds that the flags ask for; n is their default number.
+func seedRange(n int) []uint64 {
+	if *oneSeed != 0 {
+		return []uint64{*oneSeed}
+	}
+	if testing.Short() {
+		n /= 5
+	}
+	all := make([]uint64, cmp.Or(*seeds, n))
+	for i := range all {
+		all[i] = *firstOne + uint64(i)
+	}
+	return all
+}
+
+func replay(t *testing.T, seed uint64) string {
+	t.Helper()
+	return simtest.Replay(t, "./internal/sim", fmt.Sprint("-seed ", seed))
 }
 
 func runSeed(t *testing.T, seed uint64, plan Plan) (r Report) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		cryptotest.SetGlobalRandom(t, seed) // slots are chosen by their ids when nothing else tells them apart
+	if *oneSeed != 0 {
+		plan.Log = t.Output()
+	}
+	simtest.Run(t, seed, func(t *testing.T) {
 		var err error
 		if r, err = Run(seed, plan); err != nil {
-			t.Errorf("seed %d: %v\nrepeat it by: make sim SEED=%d", seed, err, seed)
+			t.Fatalf("seed %d: %v\n%s", seed, err, replay(t, seed))
 		}
 	})
 	return r
@@ -67,43 +76,21 @@ func runSeed(t *testing.T, seed uint64, plan Plan) (r Report) {
 
 // More of everything: several jobs that compete for slots while a tenth of all messages meet a fault.
 func TestHarshSeeds(t *testing.T) {
-	n := *seeds / 4
-	if *seeds == 0 {
-		n = 60
-		if testing.Short() {
-			n = 15
-		}
-	}
 	plan := Plan{TaskManagers: 3, Slots: 2, Jobs: 3, Lose: 60, Repeat: 40, Kill: 3, TaskFailures: 6}
-	for i := range n {
-		if runSeed(t, *firstOne+uint64(i), plan); t.Failed() {
-			return
-		}
+	for _, seed := range seedRange(60) {
+		runSeed(t, seed, plan)
 	}
 }
 
 // Another JobManager leads again and again while all tasks run, the ones before die, are cut off or do not notice, and messages are
 // repeated: no task is restarted.
 func TestTakeOverRestartsNothing(t *testing.T) {
-	n := 100
-	if testing.Short() {
-		n = 20
-	}
 	plan := Plan{TaskManagers: 3, Slots: 2, Jobs: 1, Repeat: 15, Failover: 300, Steady: true}
-	if *oneSeed != 0 {
-		plan.Log = t.Output()
-		runSeed(t, *oneSeed, plan)
-		return
+	all, failovers := seedRange(100), 0
+	for _, seed := range all {
+		failovers += runSeed(t, seed, plan).Failovers
 	}
-	failovers := 0
-	for i := range n {
-		r := runSeed(t, *firstOne+uint64(i), plan)
-		failovers += r.Failovers
-		if t.Failed() {
-			return
-		}
-	}
-	if failovers < n/10 {
+	if n := len(all); failovers < n/10 {
 		t.Errorf("only %d changes of leader in %d runs", failovers, n)
 	}
 }
@@ -114,13 +101,30 @@ func TestManyJobsTakeTurns(t *testing.T) {
 	runSeed(t, 7, plan)
 }
 
-// The same seed takes the same decisions, or a failure could not be repeated.
+// A TaskManager that is asked to stop, as by SIGTERM, is gone within drainLimit, and its tasks move.
+func TestTaskManagersDrainInTime(t *testing.T) {
+	drained := 0
+	for _, seed := range seedRange(30) {
+		drained += runSeed(t, seed, Plan{TaskManagers: 3, Slots: 2, Jobs: 1, Lose: 15, Kill: 20, Drain: true}).Killed
+	}
+	if drained == 0 {
+		t.Error("no TaskManager was stopped")
+	}
+}
+
+// A failure can be replayed only if a seed repeats its run. Real tasks race within a step, so they need the seeded
+// runtime for that.
 func TestSeedsRepeat(t *testing.T) {
-	for seed := range uint64(5) {
-		first := runSeed(t, seed, DefaultPlan())
-		second := runSeed(t, seed, DefaultPlan())
-		if first != second {
-			t.Errorf("seed %d: %s and %s", seed, fmt.Sprint(first), fmt.Sprint(second))
+	runs := []func(uint64) Report{func(seed uint64) Report { return runSeed(t, seed, DefaultPlan()) }}
+	all := []uint64{0, 1, 2, 3, 4}
+	if simtest.Seeded {
+		runs, all = append(runs, func(seed uint64) Report { return exactSeed(t, seed) }), seedRange(40)
+	}
+	for _, seed := range all {
+		for i, run := range runs {
+			if first, second := run(seed), run(seed); first != second {
+				t.Errorf("seed %d of simulation %d: %+v, then %+v", seed, i, first, second)
+			}
 		}
 	}
 }

@@ -33,7 +33,7 @@ const (
 // profile of the process, time off it from looks at where the goroutines wait. A process has one CPU profile at once: Take
 // waits for its turn until ctx ends.
 func Take(ctx context.Context, d time.Duration, key string, subtaskOf func(value string) (int, bool)) (*pb.TaskProfile, error) {
-	c := collector{key: key, subtaskOf: subtaskOf, functions: map[string]int32{}, samples: map[string]*pb.StackSample{}}
+	c := newCollector(key, subtaskOf)
 	var cpu bytes.Buffer
 	if err := begin(ctx, &cpu); err != nil {
 		return nil, err
@@ -70,6 +70,12 @@ type collector struct {
 	functions map[string]int32
 	samples   map[string]*pb.StackSample
 	buf       []byte
+}
+
+func newCollector(key string, subtaskOf func(string) (int, bool)) *collector {
+	return &collector{
+		key: key, subtaskOf: subtaskOf, functions: map[string]int32{}, samples: map[string]*pb.StackSample{},
+	}
 }
 
 // look notes for d what goroutines wait for. Each look stands for the time until the next one.

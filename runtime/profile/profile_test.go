@@ -1,27 +1,35 @@
 package profile
 
 import (
+	"bytes"
 	"context"
 	"runtime/pprof"
 	"strings"
-	"sync"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
+// spin computes until the process has used so much more CPU time.
+//
 //go:noinline
-func spin(ctx context.Context) {
-	for ctx.Err() == nil {
+func spin(d time.Duration) {
+	used := func() time.Duration {
+		var u syscall.Rusage
+		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for invalid arguments
+		return time.Duration(u.Utime.Nano())
+	}
+	for end := used() + d; used() < end; {
+		for range 1_000_000 {
+		}
 	}
 }
 
 //go:noinline
-func queue(mu *sync.Mutex) {
-	mu.Lock()
-	defer mu.Unlock()
-}
+func queue(open <-chan struct{}) { <-open }
 
 // timeIn sums up the time of a subtask below a function.
 func timeIn(p *pb.TaskProfile, subtask int32, waiting bool, function string) (sum time.Duration) {
@@ -36,47 +44,50 @@ func timeIn(p *pb.TaskProfile, subtask int32, waiting bool, function string) (su
 	return sum
 }
 
-// A profile tells computing from waiting, and one goroutine from another (issue: flame graphs per vertex).
+// A profile tells computing from waiting, and one goroutine from another. Simulated time stands still while a goroutine
+// computes, so the result does not depend on the load of the machine.
 func TestTake(t *testing.T) {
-	ctx, stop := context.WithCancel(t.Context())
-	var all sync.WaitGroup
-	label := func(value string, f func()) {
-		all.Go(func() { pprof.Do(ctx, pprof.Labels("task", value), func(context.Context) { f() }) })
-	}
-	var mu sync.Mutex
-	mu.Lock()
-	label("busy", func() { spin(ctx) })
-	label("waits", func() { queue(&mu) })
-	label("other", func() { spin(ctx) })
-	take := func() (*pb.TaskProfile, error) {
-		return Take(t.Context(), 500*time.Millisecond, "task", func(v string) (int, bool) {
-			return map[string]int{"busy": 1, "waits": 2}[v], v != "other"
-		})
-	}
-	p, err := take()
-	for range 100 { // it may not have begun to wait, or the machine stood still
-		waits, spins := timeIn(p, 2, true, "profile.queue:"), timeIn(p, 1, false, "profile.spin:")
-		if err != nil || waits >= 250*time.Millisecond && waits <= time.Second && spins >= 50*time.Millisecond {
-			break
-		}
-		p, err = take()
-	}
-	stop()
-	mu.Unlock()
-	all.Wait()
-	if err != nil {
+	// The profiler's own goroutine blocks in the runtime, which would stop the clock of a bubble.
+	var cpu bytes.Buffer
+	if err := begin(t.Context(), &cpu); err != nil {
 		t.Fatal(err)
 	}
+	defer pprof.StopCPUProfile()
+	c := newCollector("task", func(v string) (int, bool) {
+		return map[string]int{"busy": 1, "waits": 2}[v], v != "other"
+	})
+	synctest.Test(t, func(t *testing.T) {
+		open := make(chan struct{})
+		defer close(open)
+		label := func(value string, f func()) {
+			go pprof.Do(t.Context(), pprof.Labels("task", value), func(context.Context) { f() })
+			synctest.Wait()
+		}
+		label("busy", func() { spin(300 * time.Millisecond) })
+		label("waits", func() { queue(open) })
+		label("other", func() { spin(100 * time.Millisecond); queue(open) })
+		// The goroutine that samples is running at every sample: it must never count as waiting.
+		pprof.Do(t.Context(), pprof.Labels("task", "busy"), func(ctx context.Context) {
+			if err := c.look(ctx, 500*time.Millisecond); err != nil {
+				t.Error(err)
+			}
+		})
+	})
+	pprof.StopCPUProfile()
+	if err := c.addCPU(&cpu); err != nil {
+		t.Fatal(err)
+	}
+	p := c.result()
 	if got := timeIn(p, 1, false, "profile.spin:"); got < 50*time.Millisecond {
-		t.Errorf("the busy goroutine was seen computing for %s of 500 ms", got)
+		t.Errorf("the busy goroutine was seen computing for %s of 300 ms", got)
 	}
-	if got := timeIn(p, 2, true, "profile.queue:"); got < 250*time.Millisecond || got > time.Second {
-		t.Errorf("the goroutine that waits for a lock was seen waiting for %s of 500 ms", got)
+	if got := timeIn(p, 2, true, "profile.queue:"); got != 500*time.Millisecond {
+		t.Errorf("the blocked goroutine was seen waiting for %s of 500 ms", got)
 	}
-	if got := timeIn(p, 1, true, "profile.spin:"); got > 0 {
+	if got := timeIn(p, 1, true, ""); got > 0 {
 		t.Errorf("the busy goroutine was seen waiting for %s", got)
 	}
-	if got := timeIn(p, 0, false, ""); got > 0 {
+	if got := timeIn(p, 0, false, "") + timeIn(p, 0, true, ""); got > 0 {
 		t.Errorf("goroutines that were not asked for are in the profile with %s", got)
 	}
 }

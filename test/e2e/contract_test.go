@@ -237,15 +237,8 @@ func (c *sessionCluster) names() string {
 func (c *sessionCluster) check(file, config string, args ...string) {
 	c.t.Helper()
 	begin := time.Now()
-	var out []byte
-	var err error
-	for range 2 { // it asks for the same each time: an answer that was wrong because the machine stood still is right then
-		cmd := exec.Command("servers/schemathesis.sh", append([]string{"check", file, c.rest + "/v1", config}, args...)...)
-		if out, err = cmd.CombinedOutput(); err == nil {
-			break
-		}
-		c.t.Logf("%s: %v\n%s", filepath.Base(file), err, out)
-	}
+	cmd := exec.Command("servers/schemathesis.sh", append([]string{"check", file, c.rest + "/v1", config}, args...)...)
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		c.t.Errorf("%s %s: %v\n%s", filepath.Base(file), strings.Join(args, " "), err, out)
 		return

@@ -228,19 +228,12 @@ func (r *running) finish() {
 // savepoint stops the job with one.
 func (r *running) savepoint() (path string) {
 	r.t.Helper()
-	var out string
-	var err error
-	r.await("savepoint to stop with", func(ctx context.Context) (bool, error) {
-		if out, err = r.m.FlinkGo(ctx, "stop", r.job); err == nil {
-			return true, nil
-		}
-		switch state, _ := r.m.State(ctx, r.job); state {
-		case "FINISHED", "FAILED", "CANCELED":
-			return false, err
-		}
-		r.t.Logf("it may be restarting: %v", err)
-		return false, nil
-	})
+	r.attempts()
+	r.progress() // a job that restarts refuses a savepoint
+	out, err := r.m.FlinkGo(r.t.Context(), "stop", r.job)
+	if err != nil {
+		r.t.Fatal(err)
+	}
 	found := savepointPath.FindStringSubmatch(out)
 	if found == nil {
 		r.t.Fatalf("stop printed no path: %s", out)
@@ -281,16 +274,15 @@ func (r *running) stop() {
 }
 
 // The leader is killed again and again under load: no task is restarted (P-4), ids of checkpoints rise, the result is exact. Then one ends by SIGTERM: it
-// hands over; and so does a TaskManager, whose tasks move.
+// hands over; and so does a TaskManager, whose tasks move. The deadlines are asserted in simulated time, by
+// TestLeaderChangeDeadlines in runtime/registry/node and TestTaskManagersDrainInTime in internal/sim.
 func TestR01_R55_LeaderIsKilled(t *testing.T) {
 	r := start(t, 3)
 	before, last := r.attempts(), r.completed()
-	for n := range either(3, 20) {
+	for range either(3, 20) {
 		p := r.leader()
 		p.Kill()
-		killed := time.Now()
-		next := r.next(p)
-		t.Logf("kill %d: %s leads after %s", n+1, next.Name, time.Since(killed).Round(time.Millisecond))
+		r.next(p)
 		r.same(before, "kill of the leader")
 		id := r.progress()
 		if id <= last {
@@ -303,30 +295,18 @@ func TestR01_R55_LeaderIsKilled(t *testing.T) {
 		r.agree()
 	}
 	p := r.leader()
-	began := time.Now()
 	if err := p.End(); err != nil {
 		t.Errorf("SIGTERM to the leader: %v", err)
 	}
-	ended := func(p *machine.Process) {
-		t.Helper()
-		took := time.Since(began)
-		t.Logf("%s ended in %s", p.Name, took.Round(time.Millisecond))
-		if took > 25*time.Second { // R-55 wants 10 s, of a machine that is not busy
-			t.Errorf("%s ended in %s", p.Name, took.Round(time.Millisecond))
-		}
-	}
-	ended(p)
 	r.next(p)
 	r.same(before, "end of the leader")
 	if id := r.progress(); id <= last {
 		t.Errorf("checkpoint %d after %d", id, last)
 	}
 	tm := r.m.TaskManagers[0]
-	began = time.Now()
 	if err := tm.End(); err != nil {
 		t.Errorf("SIGTERM to a TaskManager: %v", err)
 	}
-	ended(tm)
 	r.attempts() // on the other ones
 	r.progress()
 	r.finish()
@@ -487,18 +467,12 @@ func TestR12_MajorityIsDown(t *testing.T) {
 		_, err := r.m.State(ctx, r.job)
 		return err != nil && strings.Contains(err.Error(), "2 of 3"), nil
 	})
-	written := r.written()
+	written := max(r.written(), r.written()) // one listing can miss a file that is being renamed
 	r.await("output of tasks that run on", func(context.Context) (bool, error) { return r.written() > written, nil })
-	for try := range 2 {
-		committed := r.committed()
-		pause(t, time.Duration(either(3, 60))*time.Second)
-		now := r.committed()
-		if slices.Equal(now, committed) {
-			break
-		}
-		if try > 0 { // a task that stands still commits late what was confirmed before
-			t.Errorf("committed without a majority: %v, then %v", committed, now)
-		}
+	pause(t, time.Duration(either(3, 60))*time.Second)
+	// A task may still commit what an earlier checkpoint covers, but nothing that it wrote since.
+	if committed := r.size(r.committed()); committed > written {
+		t.Errorf("%d bytes are committed, but only %d were written when the majority was lost", committed, written)
 	}
 	for _, other := range down {
 		if err := other.Start(); err != nil {
@@ -513,8 +487,10 @@ func TestR12_MajorityIsDown(t *testing.T) {
 }
 
 // written is how much output there is, committed or not.
-func (r *running) written() (bytes int64) {
-	for _, name := range r.m.Files("out/records") {
+func (r *running) written() int64 { return r.size(r.m.Files("out/records")) }
+
+func (r *running) size(files []string) (bytes int64) {
+	for _, name := range files {
 		if i, err := os.Stat(r.m.Path("out/records", name)); err == nil {
 			bytes += i.Size()
 		}

@@ -111,13 +111,7 @@ func TestR05_OneWayLoss(t *testing.T) {
 	r := startOn(t, apart(t))
 	before := r.attempts()
 	for _, way := range []string{"sends", "receives"} {
-		changes := 0
-		for range 3 { // a machine that stands still for a moment changes its leader, too
-			if changes = r.loseOneWay(way); changes <= 2 {
-				break
-			}
-		}
-		if changes > 2 {
+		if changes := r.loseOneWay(way); changes > 2 {
 			t.Errorf("nothing that the leader %s arrives: %d changes of leader, want 1 or 2", way, changes)
 		}
 		r.same(before, "loss one way")

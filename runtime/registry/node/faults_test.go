@@ -157,37 +157,6 @@ func TestALeaderThatOthersHearIsNotMissed(t *testing.T) {
 	}
 }
 
-func TestR05_OneWayLossChangesTheLeaderOnce(t *testing.T) {
-	for _, sends := range []bool{false, true} {
-		t.Run(fmt.Sprintf("sends=%t", sends), func(t *testing.T) {
-			g := newGroup(t, 3, nil)
-			old := g.leader()
-			before := g.leads.count()
-			for _, other := range g.ids() {
-				if other == old.cfg.ID {
-					continue
-				}
-				if sends {
-					g.wires.set(other, old.cfg.ID, true)
-				} else {
-					g.wires.set(old.cfg.ID, other, true)
-				}
-			}
-			next := g.leader(old.cfg.ID)
-			for i := range 20 {
-				mustCommit(t, next, put("a", fmt.Sprint(i)))
-				_ = retry.Sleep(t.Context(), 20*time.Millisecond)
-			}
-			g.wires.part(old.cfg.ID, g.ids(), false)
-			g.leader()
-			if v := value(t, old, "a"); v != "19" {
-				t.Errorf("a = %q", v)
-			}
-			t.Logf("%d changes of leader", g.leads.count()-before)
-		})
-	}
-}
-
 // A voter that lost its disk, with the member it could have voted for behind: two thirds of a group, none of which knows what was
 // confirmed, must not go on.
 func TestAmnesiacVoterLosesNothing(t *testing.T) {

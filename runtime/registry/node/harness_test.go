@@ -56,9 +56,10 @@ func put(name, value string) *pb.RegistryCommand {
 
 // wires is a network of TCP connections that can be cut, one way or both.
 type wires struct {
-	mu  sync.Mutex
-	cut map[[2]string]bool // from, to
-	all map[*wire]bool
+	mu    sync.Mutex
+	cut   map[[2]string]bool // from, to
+	all   map[*wire]bool
+	pipes map[string]*pipeListener // by address, fixed before any dial; nil: TCP
 }
 
 func newWires() *wires { return &wires{cut: map[[2]string]bool{}, all: map[*wire]bool{}} }
@@ -107,8 +108,7 @@ func (w *wires) dial(from string, addressOf func(address string) string) func(co
 			<-ctx.Done() // packets are lost, nothing answers
 			return nil, ctx.Err()
 		}
-		var d net.Dialer
-		c, err := d.DialContext(ctx, "tcp", address)
+		c, err := w.connect(ctx, address)
 		if err != nil {
 			return nil, err
 		}
@@ -118,6 +118,13 @@ func (w *wires) dial(from string, addressOf func(address string) string) func(co
 		w.all[l] = true
 		return l, nil
 	}
+}
+
+func (w *wires) connect(ctx context.Context, address string) (net.Conn, error) {
+	if l := w.pipes[address]; l != nil {
+		return l.dial(ctx)
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 func (c *wire) loses(from, to string) bool {

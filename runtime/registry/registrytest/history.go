@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/registry"
 )
@@ -37,7 +39,7 @@ type answer struct {
 
 // registers is the model. Every value that is written is a new one, so that what was read says which write it saw.
 func registers() porcupine.Model {
-	m := porcupine.NondeterministicModel{
+	return porcupine.Model{
 		Partition: func(h []porcupine.Operation) [][]porcupine.Operation {
 			by := map[string][]porcupine.Operation{}
 			for _, o := range h {
@@ -45,32 +47,26 @@ func registers() porcupine.Model {
 			}
 			return slices.Collect(maps.Values(by))
 		},
-		Init:              func() []any { return []any{""} },
+		Init:              func() any { return "" },
 		Step:              step,
 		Equal:             func(a, b any) bool { return a == b },
 		DescribeOperation: func(in, out any) string { return fmt.Sprintf("%+v -> %+v", in, out) },
 	}
-	return m.ToModel()
 }
 
-// step returns what a register may be after an operation, nothing if that cannot have had this answer.
-func step(state, input, output any) []any {
+// step tells whether an operation can have had its answer, and what the register holds afterwards. An unanswered write
+// that never took effect is ordered after all other operations.
+func step(state, input, output any) (possible bool, next any) {
 	c, a, now := input.(call), output.(answer), state.(string)
 	switch {
-	case c.op == "put" && a.unknown:
-		return []any{now, c.to}
+	case c.op == "read":
+		return a.value == now, now
 	case c.op == "put":
-		return []any{c.to}
-	case c.op == "swap" && a.unknown && now == c.from:
-		return []any{now, c.to}
-	case a.unknown:
-		return []any{now}
-	case c.op == "swap" && a.swapped != (now == c.from), c.op == "read" && a.value != now:
-		return nil
-	case a.swapped:
-		return []any{c.to}
+		return true, c.to
+	case now == c.from:
+		return a.unknown || a.swapped, c.to
 	default:
-		return []any{now}
+		return !a.swapped, now
 	}
 }
 
@@ -81,6 +77,7 @@ type History struct {
 	mu      sync.Mutex
 	ops     []porcupine.Operation
 	known   int
+	open    map[string]int   // by register: writes in flight or without an answer
 	there   map[string]int64 // registers and their revisions, as they were last read all together
 	watches []watch
 }
@@ -92,7 +89,7 @@ type watch struct {
 }
 
 // NewHistory begins one.
-func NewHistory() *History { return &History{start: time.Now()} }
+func NewHistory() *History { return &History{start: time.Now(), open: map[string]int{}} }
 
 // Age is how long ago it began.
 func (h *History) Age() time.Duration { return time.Since(h.start) }
@@ -105,11 +102,29 @@ func (h *History) add(client int, c call, began time.Time, a answer) {
 	defer h.mu.Unlock()
 	end := time.Since(h.start).Nanoseconds()
 	if a.unknown {
-		end = int64(time.Hour) // it may still happen
+		end = math.MaxInt64 // it may still happen
 	} else {
 		h.known++
+		if c.op != "read" {
+			h.open[c.name]--
+		}
 	}
 	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: c, Call: began.Sub(h.start).Nanoseconds(), Output: a, Return: end})
+}
+
+// maxOpen bounds the unanswered writes of one register. Each can take effect at any later time and so doubles the
+// search; with this bound the check always decides.
+const maxOpen = 6
+
+// reserve tells whether a register may get another write, and counts it. A full register is still read.
+func (h *History) reserve(name string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.open[name] >= maxOpen {
+		return false
+	}
+	h.open[name]++
+	return true
 }
 
 // Run is a client that works until ctx ends. Each has another id.
@@ -121,18 +136,18 @@ func (h *History) Run(ctx context.Context, seed uint64, id int, r registry.Regis
 		fresh := fmt.Sprintf("%d.%d", id, n)
 		one, cancel := context.WithTimeout(ctx, time.Duration(100+random.IntN(900))*time.Millisecond)
 		began := time.Now()
-		switch random.IntN(3) {
-		case 0:
+		switch op := random.IntN(3); {
+		case op == 0 && h.reserve(name):
 			_, err := r.Commit(one, put(name, fresh))
 			h.add(id, call{name: name, op: "put", to: fresh}, began, answer{unknown: err != nil})
-		case 1:
+		case op <= 1:
 			value, _, err := read(one, r, name)
 			h.add(id, call{name: name, op: "read"}, began, answer{value: value, unknown: err != nil})
 		default:
 			h.swap(one, r, id, name, fresh)
 		}
 		cancel()
-		pause(ctx, time.Duration(random.IntN(8))*time.Millisecond)
+		_ = retry.Sleep(ctx, time.Duration(random.IntN(8))*time.Millisecond)
 	}
 }
 
@@ -141,7 +156,7 @@ func (h *History) swap(ctx context.Context, r registry.Registry, id int, name, f
 	began := time.Now()
 	value, revision, err := read(ctx, r, name)
 	h.add(id, call{name: name, op: "read"}, began, answer{value: value, unknown: err != nil})
-	if err != nil {
+	if err != nil || !h.reserve(name) {
 		return
 	}
 	cmd := put(name, fresh)
@@ -164,13 +179,6 @@ func read(ctx context.Context, r registry.Registry, name string) (value string, 
 		return "", 0, err
 	}
 	return string(entries[0].GetValue()), entries[0].GetRevision(), nil
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 // ReadAll reads all registers: what is there at the end counts, too.
@@ -217,8 +225,8 @@ func (h *History) Check(t testing.TB) {
 	switch {
 	case result == porcupine.Illegal:
 		t.Error("the history is not linearizable")
-	case result != porcupine.Ok: // no fault of the registry: too much had no answer, and may have happened at any time
-		t.Log("the check of the history has not ended in time, and says nothing")
+	case result != porcupine.Ok:
+		t.Error("the linearizability check did not finish in time")
 	case h.known < answers:
 		t.Errorf("%d answers say nothing about a registry, want %d", h.known, answers)
 	}
@@ -239,7 +247,7 @@ func (h *History) Watch(ctx context.Context, t testing.TB, r registry.Registry) 
 	for ctx.Err() == nil {
 		a, err := r.Watch(ctx, &pb.WatchEntriesRequest{Kind: topics, After: revision, WaitMillis: 200})
 		if err != nil {
-			pause(ctx, 10*time.Millisecond)
+			_ = retry.Sleep(ctx, 10*time.Millisecond)
 			continue
 		}
 		if a.GetRevision() < revision {

@@ -1,0 +1,6 @@
+//go:build !seeded
+
+package simtest
+
+// Seeded tells whether the runtime repeats its choices, so that a seed repeats a run step by step.
+const Seeded = false
