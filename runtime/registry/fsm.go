@@ -62,6 +62,7 @@ type FSM struct {
 	order    []commandID // of outcomes, oldest first from next on, once there are Remembered of them
 	next     int         // of order: the oldest
 	history  history
+	sum      uint64 // XOR of entrySum over all entries
 }
 
 // table holds the entries of one kind.
@@ -173,11 +174,13 @@ func (f *FSM) put(key *pb.RegistryKey, value []byte) {
 	e := &pb.RegistryEntry{Key: key, Value: value, Revision: f.revision, Created: f.revision}
 	if old := t.entries[key.GetName()]; old != nil {
 		e.Created = old.GetCreated()
+		f.sum ^= entrySum(old)
 	} else {
 		i, _ := slices.BinarySearch(t.names, key.GetName())
 		t.names = slices.Insert(t.names, i, key.GetName())
 	}
 	t.entries[key.GetName()] = e
+	f.sum ^= entrySum(e)
 	f.history.add(e)
 }
 
@@ -186,6 +189,7 @@ func (f *FSM) remove(key *pb.RegistryKey) {
 	if t.entries[key.GetName()] == nil {
 		return
 	}
+	f.sum ^= entrySum(t.entries[key.GetName()])
 	delete(t.entries, key.GetName())
 	i, _ := slices.BinarySearch(t.names, key.GetName())
 	t.names = slices.Delete(t.names, i, i+1)

@@ -17,7 +17,7 @@ import (
 
 // How a Retrieval asks: one call that waits at each member, and a pause after one that failed.
 const (
-	retrievalWait  = 30 * time.Second
+	retrievalWait  = 2 * time.Second  // short: the polls tell a member that TaskManagers reach it
 	retrievalGrace = 10 * time.Second // for the answer to a call whose wait is over
 	retrievalPause = 50 * time.Millisecond
 	retrievalMost  = time.Second

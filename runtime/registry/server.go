@@ -112,6 +112,9 @@ func (s *Server) RequestLeader(ctx context.Context, in *pb.RequestLeaderRequest)
 	if err != nil {
 		return nil, err
 	}
+	if g, ok := s.Group.(interface{ PolledFor(time.Duration) }); ok {
+		g.PolledFor(d) // only TaskManagers poll for the leader over RPC
+	}
 	waiting, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	leader, err := s.Registry.Leader(waiting, in.GetKnownEpoch())

@@ -194,6 +194,7 @@ func (f *FSM) restoreEntry(e *pb.RegistryEntry) error {
 	}
 	t.names = append(t.names, name)
 	t.entries[name] = e
+	f.sum ^= entrySum(e)
 	return nil
 }
 

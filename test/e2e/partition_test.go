@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -117,6 +118,28 @@ func TestR05_OneWayLoss(t *testing.T) {
 		r.same(before, "loss one way")
 	}
 	r.progress()
+	r.finish()
+	r.stop()
+}
+
+// The leader keeps its majority through one JobManager, but no TaskManager reaches it. Checkpoints resume while the
+// partition lasts. The deadline is asserted in simulated time, in runtime/registry/node.
+func TestLeaderIsCutOffFromTaskManagers(t *testing.T) {
+	t.Parallel()
+	r := startOn(t, apart(t))
+	old := r.leader()
+	peer := r.m.JobManagers[(slices.Index(r.m.JobManagers, old)+1)%3]
+	others := append([]*machine.Process{peer}, r.m.TaskManagers...)
+	partition := func(lost bool) {
+		r.cut(lost, []*machine.Process{old}, others...)
+		r.cut(lost, others, old)
+	}
+	partition(true)
+	began := time.Now()
+	t.Logf("%s leads after %s", r.next(old).Name, time.Since(began).Round(time.Millisecond))
+	r.progress()
+	partition(false)
+	r.agree()
 	r.finish()
 	r.stop()
 }

@@ -39,12 +39,20 @@ func (l *pipeListener) dial(ctx context.Context) (net.Conn, error) {
 	client, server := net.Pipe()
 	select {
 	case l.conns <- server:
-		return client, nil
+		return pipeConn{client}, nil
 	case <-l.closed:
 		return nil, syscall.ECONNREFUSED
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// pipeConn accepts a deadline after the other end has closed, as TCP does.
+type pipeConn struct{ net.Conn }
+
+func (c pipeConn) SetDeadline(t time.Time) error {
+	_ = c.Conn.SetDeadline(t)
+	return nil
 }
 
 // inBubble runs a subtest with three members that have the default heartbeat, in simulated time.

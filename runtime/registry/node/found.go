@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/retry"
@@ -51,7 +50,7 @@ func (n *Node) identify() (server raft.ServerID, fresh bool, err error) {
 		return "", false, err
 	}
 	b, err := n.store.Get([]byte(identityKey))
-	if errors.Is(err, raftboltdb.ErrKeyNotFound) && fresh {
+	if errors.Is(err, errKeyNotFound) && fresh {
 		var random [8]byte
 		_, _ = rand.Read(random[:]) // never fails
 		me := who{Version: 1, Cluster: n.cfg.Cluster, ID: n.cfg.ID, Incarnation: hex.EncodeToString(random[:])}
@@ -64,11 +63,11 @@ func (n *Node) identify() (server raft.ServerID, fresh bool, err error) {
 		return serverID(me.ID, me.Incarnation), true, nil
 	}
 	if err != nil {
-		return "", false, errDamaged(n.cfg.Dir, n.store.alone, err)
+		return "", false, errDamaged(n.store.path, n.store.alone, err)
 	}
 	var me who
 	if err := json.Unmarshal(b, &me); err != nil {
-		return "", false, errDamaged(n.cfg.Dir, n.store.alone, err)
+		return "", false, errDamaged(n.store.path, n.store.alone, err)
 	}
 	if me.ID != n.cfg.ID || me.Cluster != n.cfg.Cluster {
 		return "", false, core.E("open registry", core.Conflict, n.cfg.Dir, fmt.Errorf("the directory is that of JobManager %s of cluster %q, not of %s of %q: each needs its own",
@@ -97,6 +96,7 @@ func (n *Node) identity() identity {
 		me.Leader, me.Hears = string(leader), n.streams != nil && n.streams.hears(leader)
 		me.Applied, _, _ = n.machine.at()
 		me.Applied = max(me.Applied, min(r.AppliedIndex(), r.CommitIndex()))
+		me.Digests, me.Polled = n.machine.recent(), n.isPolled()
 		me.Last, me.Term = r.LastIndex(), r.CurrentTerm()
 		me.Fresh = n.fresh && !n.isMember()
 	}

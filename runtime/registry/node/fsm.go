@@ -6,13 +6,15 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 	"sync"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/flink-go/flink-go/core"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/registry"
-	"github.com/hashicorp/raft"
-	"google.golang.org/protobuf/proto"
 )
 
 // machine is Raft's view of the state machine.
@@ -26,6 +28,7 @@ type machine struct {
 	index    uint64        // the last entry that was carried out
 	leadTerm uint64        // term in which the last leader session began; 0: not known
 	moved    chan struct{} // closed when index rises
+	digests  digests
 }
 
 // encode makes an entry's data of a command: a checksum that is checked where it is carried out, and the command.
@@ -68,6 +71,7 @@ func (m *machine) Apply(l *raft.Log) any {
 		return m.err
 	}
 	m.mu.Lock()
+	m.digests = append(m.digests[max(0, len(m.digests)+1-keptDigests):], digest{l.Index, m.replica.Digest()})
 	if cmd.GetLead() != nil && outcome.Err() == nil {
 		m.leadTerm = l.Term
 	}
@@ -95,6 +99,12 @@ func (m *machine) at() (index, leadTerm uint64, moved <-chan struct{}) {
 	return m.index, m.leadTerm, m.moved
 }
 
+func (m *machine) recent() digests {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.digests)
+}
+
 // Snapshot implements raft.FSM.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.err != nil {
@@ -109,7 +119,7 @@ func (m *machine) Restore(from io.ReadCloser) error {
 		return errors.Join(err, from.Close())
 	}
 	m.mu.Lock()
-	m.leadTerm = 0
+	m.leadTerm, m.digests = 0, nil
 	m.mu.Unlock()
 	return from.Close()
 }

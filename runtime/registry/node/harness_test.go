@@ -21,11 +21,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) {
-	// bbolt leaves it behind when it panics over a damaged file, after which a process ends.
-	left := goleak.IgnoreAnyFunction("go.etcd.io/bbolt.(*DB).freepages.func2")
-	goleak.VerifyTestMain(leaktest.Patient(m, left), left)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(leaktest.Patient(m)) }
 
 // patience is how long a test waits for what has to come. Nothing is judged by how fast it is.
 const patience = 5 * time.Minute

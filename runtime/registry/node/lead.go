@@ -127,6 +127,7 @@ func (n *Node) serve(ctx context.Context) error {
 	if err := n.moved(ctx); err != nil {
 		n.cfg.Log.Warn("the others are not told where this JobManager is reached", "err", err)
 	}
+	n.compareBeforeLeading(ctx)
 	if ctx.Err() != nil || r.State() != raft.Leader || r.CurrentTerm() != term {
 		return errLost
 	}

@@ -149,12 +149,13 @@ type Node struct {
 	silent  chan struct{}                           // closed when a goroutine of Raft has ended that answers
 	silence sync.Once
 
-	mu      sync.Mutex
-	session session
-	problem string        // why nobody leads, as far as this member is the reason
-	failure error         // why it ended by itself
-	changed chan struct{} // closed when session, failure, or Raft's leader changed
-	failed  chan struct{} // closed with failure
+	mu          sync.Mutex
+	session     session
+	polledUntil time.Time     // see PolledFor
+	problem     string        // why nobody leads, as far as this member is the reason
+	failure     error         // why it ended by itself
+	changed     chan struct{} // closed when session, failure, or Raft's leader changed
+	failed      chan struct{} // closed with failure
 
 	changing  sync.Mutex  // members, one change at a time
 	repairing atomic.Bool // snapshots
@@ -192,6 +193,7 @@ func Open(cfg Config) (_ *Node, err error) {
 	}
 	n := &Node{cfg: cfg, store: s, replica: registry.NewReplica(), changed: make(chan struct{}), failed: make(chan struct{}), missed: make(chan missed, 1), followers: &followers{}, silent: make(chan struct{})}
 	n.ctx, n.stop = context.WithCancelCause(context.Background())
+	s.failed = n.fail
 	defer func() {
 		if err != nil {
 			n.stop(err)
@@ -236,6 +238,10 @@ func Open(cfg Config) (_ *Node, err error) {
 	n.wg.Go(n.observe)
 	n.wg.Go(n.succeed)
 	n.wg.Go(n.announce)
+	if n.streams != nil {
+		n.wg.Go(n.watchDivergence)
+		n.wg.Go(n.watchTaskManagers)
+	}
 	if n.fresh && !alone && !cfg.Join {
 		n.wg.Go(n.foundTogether)
 	}
@@ -248,17 +254,14 @@ func (n *Node) openSnapshots() error {
 	if err != nil {
 		return core.E("open registry", core.Internal, n.cfg.Dir, err)
 	}
-	n.snapshots = &snapshots{FileSnapshotStore: files, unreadable: n.cannotReadSnapshots, dir: n.cfg.Dir}
-	first, err := n.store.FirstIndex()
-	if err != nil {
-		return err
+	n.snapshots = &snapshots{
+		FileSnapshotStore: files, unreadable: n.cannotReadSnapshots, dir: n.cfg.Dir, server: n.server, log: n.cfg.Log,
 	}
-	list, err := n.snapshots.List()
-	if err != nil {
+	if err := n.snapshots.checkRestorable(n.store); err != nil {
 		return errDamaged(n.cfg.Dir, n.store.alone, err)
 	}
-	if first > 1 && len(list) == 0 {
-		return errDamaged(n.cfg.Dir, n.store.alone, fmt.Errorf("the log begins with entry %d, and there is no snapshot of what was before", first))
+	if err := n.snapshots.setAsideDamaged(); err != nil {
+		return core.E("open registry", core.Internal, n.cfg.Dir, err)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -18,6 +19,8 @@ type snapshots struct {
 	*raft.FileSnapshotStore
 	unreadable func(error) // does not block
 	dir        string      // in which their own is
+	server     raft.ServerID
+	log        *slog.Logger
 
 	mu     sync.Mutex
 	newest uint64 // index of the newest snapshot that there has to be
@@ -35,7 +38,7 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 		s.unreadable(err)
 		return nil, err
 	}
-	if len(list) > 0 {
+	if len(list) > 0 && s.newest == 0 { // at the start, when all are verified
 		s.newest = list[0].Index
 	}
 	return list, nil
@@ -43,7 +46,7 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 
 // Open implements raft.SnapshotStore.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, r, err := s.FileSnapshotStore.Open(id)
+	meta, r, err := s.openVerified(id)
 	if err != nil {
 		s.unreadable(err)
 	}
@@ -55,6 +58,10 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	sink, err := s.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
 		return nil, err
+	}
+	meta := &raft.SnapshotMeta{ID: sink.ID(), Configuration: configuration, ConfigurationIndex: configurationIndex}
+	if err := errors.Join(s.writeMetaSum(meta), s.setAsideDamaged()); err != nil {
+		return nil, errors.Join(err, sink.Cancel())
 	}
 	return &sinkOf{sink, s, index}, nil
 }

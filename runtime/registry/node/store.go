@@ -1,27 +1,34 @@
 package node
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"os"
+	"path/filepath"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
-	"github.com/flink-go/flink-go/core"
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 // store is Raft's log and its few variables, in one file. Whatever is read has the length and checksum that it was written with.
 type store struct {
 	path   string
 	alone  bool // no other JobManager has what is here
-	bolt   *raftboltdb.BoltStore
+	file   logFile
+	failed func(error)                // is told of damage; does not block
 	damage atomic.Pointer[core.Error] // the first that was found
 
 	writing atomic.Pointer[time.Time] // since when an entry is being written; nil: none is
@@ -53,33 +60,82 @@ const (
 	termKey     = "CurrentTerm"
 )
 
-// openStore opens the file, or makes it. The error is of kind Conflict if another process has it open.
-func openStore(path string, alone bool) (s *store, err error) {
-	// A file that was cut off faults where its pages should be. All pages in use are visited here, to find the free ones.
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if p := recover(); p != nil { // bbolt panics when a page is not what it should be
-			err = errDamaged(path, alone, fmt.Errorf("%v", p))
-		}
-	}()
-	bolt, err := raftboltdb.New(raftboltdb.Options{
-		Path: path,
-		BoltOptions: &bbolt.Options{
-			Timeout:         lockWait,
-			FreelistType:    bbolt.FreelistMapType,
-			NoFreelistSync:  true, // it is found again when the file is opened: one page less to write for each entry
-			InitialMmapSize: growAt,
-		},
+// openStore verifies and opens the file, or makes it. The error is of kind Conflict if another process has it open.
+func openStore(path string, alone bool) (*store, error) {
+	s := &store{path: path, alone: alone, failed: func(error) {}}
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{
+		OpenFile:        s.openChecked,
+		FreelistType:    bbolt.FreelistMapType,
+		NoFreelistSync:  true, // it is found again when the file is opened: one page less to write for each entry
+		InitialMmapSize: growAt,
 	})
 	switch {
-	case errors.Is(err, berrors.ErrTimeout):
+	case s.damage.Load() != nil:
+		return nil, s.damage.Load()
+	case errors.Is(err, syscall.EWOULDBLOCK):
 		return nil, core.E("open registry", core.Conflict, path, errors.New("another process has it open: each JobManager needs a directory of its own"))
-	case errors.Is(err, berrors.ErrInvalid), errors.Is(err, berrors.ErrChecksum), errors.Is(err, berrors.ErrVersionMismatch):
-		return nil, errDamaged(path, alone, err)
 	case err != nil:
 		return nil, core.E("open registry", core.Internal, path, err)
 	}
-	return &store{path: path, alone: alone, bolt: bolt}, nil
+	s.file = logFile{db}
+	if err := s.verify(); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return s, nil
+}
+
+// openChecked opens the file for bbolt. It takes bbolt's lock early, so that no other process writes during the check.
+func (s *store) openChecked(path string, flags int, mode os.FileMode) (_ *os.File, err error) {
+	f, err := os.OpenFile(path, flags, mode)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, f.Close())
+		}
+	}()
+	if err := lock(f); err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if info.Size() > 0 {
+		err = checkPages(f, info.Size())
+	} else if _, absent := os.Stat(filepath.Join(filepath.Dir(path), snapshotsDir)); absent == nil {
+		err = errors.New("the file is missing or empty, but the directory was in use") // it is made after the log
+	}
+	if err != nil {
+		return nil, s.damaged(err)
+	}
+	return f, nil
+}
+
+func lock(f *os.File) error {
+	ctx, cancel := context.WithTimeout(context.Background(), lockWait)
+	defer cancel()
+	for {
+		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) || retry.Sleep(ctx, lockWait/20) != nil {
+			return err
+		}
+	}
+}
+
+func (s *store) verify() (err error) {
+	defer s.guard(&err, debug.SetPanicOnFault(true))
+	sum, err := s.file.verify()
+	if err != nil {
+		return s.damaged(err)
+	}
+	if err := s.file.initialize(sum); errors.Is(err, berrors.ErrIncompatibleValue) {
+		return s.damaged(err)
+	} else if err != nil {
+		return core.E("open registry", core.Internal, s.path, err)
+	}
+	return nil
 }
 
 // errDamaged says what helps.
@@ -94,41 +150,44 @@ func errDamaged(path string, alone bool, cause error) *core.Error {
 func (s *store) damaged(cause error) error {
 	e := errDamaged(s.path, s.alone, cause)
 	s.damage.CompareAndSwap(nil, e)
+	s.failed(e)
 	return e
 }
 
-// guard makes an error of a panic of bbolt.
-func (s *store) guard(err *error) {
+// guard makes an error of a panic of bbolt, such as the memory fault on a file that was truncated while open.
+func (s *store) guard(err *error, panicOnFault bool) {
+	debug.SetPanicOnFault(panicOnFault)
 	if p := recover(); p != nil {
 		*err = s.damaged(fmt.Errorf("%v", p))
 	}
 }
 
 // Close closes the file.
-func (s *store) Close() error { return s.bolt.Close() }
+func (s *store) Close() error { return s.file.db.Close() }
 
 // FirstIndex implements raft.LogStore.
 func (s *store) FirstIndex() (i uint64, err error) {
-	defer s.guard(&err)
-	return s.bolt.FirstIndex()
+	defer s.guard(&err, debug.SetPanicOnFault(true))
+	return s.file.index((*bbolt.Cursor).First)
 }
 
 // LastIndex implements raft.LogStore.
 func (s *store) LastIndex() (i uint64, err error) {
-	defer s.guard(&err)
-	return s.bolt.LastIndex()
+	defer s.guard(&err, debug.SetPanicOnFault(true))
+	return s.file.index((*bbolt.Cursor).Last)
 }
 
 // GetLog implements raft.LogStore.
 func (s *store) GetLog(index uint64, l *raft.Log) (err error) {
-	defer s.guard(&err)
-	if err := s.bolt.GetLog(index, l); errors.Is(err, raft.ErrLogNotFound) {
-		return err
+	defer s.guard(&err, debug.SetPanicOnFault(true))
+	b, err := s.file.get(logsBucket, indexKey(index))
+	if errors.Is(err, errKeyNotFound) {
+		return raft.ErrLogNotFound
 	} else if err != nil {
-		return s.damaged(fmt.Errorf("entry %d: %w", index, err))
+		return err
 	}
-	if err := unseal(index, l); err != nil {
-		return s.damaged(fmt.Errorf("entry %d: %w", index, err))
+	if err := decodeEntry(index, b, l); err != nil {
+		return s.damaged(err)
 	}
 	return nil
 }
@@ -138,15 +197,18 @@ func (s *store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l})
 
 // StoreLogs implements raft.LogStore.
 func (s *store) StoreLogs(logs []*raft.Log) (err error) {
-	defer s.guard(&err)
-	sealed := make([]*raft.Log, len(logs))
+	defer s.guard(&err, debug.SetPanicOnFault(true))
+	sealed := make([]pair, len(logs))
 	for i, l := range logs {
-		sealed[i] = seal(l)
+		sealed[i].key = indexKey(l.Index)
+		if err := codec.NewEncoderBytes(&sealed[i].value, msgpack).Encode(seal(l)); err != nil {
+			return fmt.Errorf("encode entry %d: %w", l.Index, err)
+		}
 	}
 	since := time.Now()
 	s.writing.Store(&since)
 	defer s.writing.Store(nil)
-	return s.took(s.bolt.StoreLogs(sealed))
+	return s.took(s.file.write(logsBucket, sealed...))
 }
 
 // took remembers the error of a write.
@@ -173,8 +235,8 @@ func (s *store) stuck() bool {
 
 // DeleteRange implements raft.LogStore.
 func (s *store) DeleteRange(from, to uint64) (err error) {
-	defer s.guard(&err)
-	return s.bolt.DeleteRange(from, to)
+	defer s.guard(&err, debug.SetPanicOnFault(true))
+	return s.file.deleteEntries(from, to)
 }
 
 // seal returns an entry as it is written: its data behind their length and the checksum of all that Raft goes by.
@@ -220,9 +282,9 @@ func entrySum(l *raft.Log) uint32 {
 
 // Set implements raft.StableStore.
 func (s *store) Set(key, value []byte) (err error) {
-	defer s.guard(&err)
+	defer s.guard(&err, debug.SetPanicOnFault(true))
 	if string(key) != voteCandKey {
-		return s.took(s.bolt.Set(key, checked(key, value)))
+		return s.took(s.file.write(confBucket, pair{key, checked(key, value)}))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -231,7 +293,7 @@ func (s *store) Set(key, value []byte) (err error) {
 	}
 	both := binary.LittleEndian.AppendUint32(nil, uint32(len(s.vote)))
 	both = append(append(both, s.vote...), value...)
-	if err := s.took(s.bolt.Set([]byte(voteCandKey), checked(key, both))); err != nil {
+	if err := s.took(s.file.write(confBucket, pair{key, checked(key, both)})); err != nil {
 		return err
 	}
 	s.vote = nil
@@ -252,10 +314,10 @@ func (s *store) SetUint64(key []byte, value uint64) error {
 
 // Get implements raft.StableStore.
 func (s *store) Get(key []byte) (value []byte, err error) {
-	defer s.guard(&err)
-	b, err := s.bolt.Get([]byte(stored(key)))
+	defer s.guard(&err, debug.SetPanicOnFault(true))
+	b, err := s.file.get(confBucket, []byte(stored(key)))
 	if err != nil {
-		return nil, err // Raft knows "not found" by its text
+		return nil, err
 	}
 	value, err = unchecked([]byte(stored(key)), b)
 	if err != nil {
@@ -322,7 +384,7 @@ func (s *store) isNew() (bool, error) {
 	if e := s.damage.Load(); e != nil {
 		return false, e
 	}
-	voted, hasTerm := !errors.Is(voteErr, raftboltdb.ErrKeyNotFound), !errors.Is(termErr, raftboltdb.ErrKeyNotFound)
+	voted, hasTerm := !errors.Is(voteErr, errKeyNotFound), !errors.Is(termErr, errKeyNotFound)
 	switch {
 	case last > 0 || voted:
 		return false, nil

@@ -53,6 +53,9 @@ type identity struct {
 	Term    uint64   `json:"term"`
 	Leader  string   `json:"leader,omitempty"` // server id
 	Hears   bool     `json:"hears,omitempty"`  // the leader has a connection to it
+
+	Digests digests `json:"digests,omitempty"`
+	Polled  bool    `json:"polled,omitempty"` // a TaskManager reaches it
 }
 
 // streams is Raft's way to the others (raft.StreamLayer): TCP, with TLS where there is a configuration, between members of one

@@ -1,0 +1,190 @@
+package node
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
+
+	"github.com/flink-go/flink-go/internal/clip"
+)
+
+// logFile is the bbolt file of a store. It has the layout of hashicorp/raft-boltdb, plus a checksum of the whole content
+// that each transaction updates. Checksums of single values cannot reveal that a value is missing or outdated, as
+// when a damaged pointer leads to an earlier copy of a page.
+type logFile struct{ db *bbolt.DB }
+
+var (
+	logsBucket = []byte("logs")
+	confBucket = []byte("conf")
+	sumBucket  = []byte("sum") // holds one key of the same name: the transaction id and the checksum
+
+	errKeyNotFound = errors.New("not found") // Raft recognizes it by its text
+)
+
+// msgpack encodes log entries.
+var msgpack = &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}} //nolint:staticcheck // its only way
+
+func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
+
+// pairSum is the share of one pair in the checksum, which is the XOR of all shares.
+func pairSum(key, value []byte) uint64 {
+	if value == nil {
+		return 0
+	}
+	h := xxhash.NewWithSeed(xxhash.Sum64(key))
+	_, _ = h.Write(value)
+	return h.Sum64()
+}
+
+// verify reads the whole content and returns its checksum.
+func (f logFile) verify() (sum uint64, err error) {
+	err = f.db.View(func(tx *bbolt.Tx) error {
+		if tx.ID() == emptyTransaction {
+			return nil
+		}
+		for _, name := range [][]byte{logsBucket, confBucket} {
+			b := tx.Bucket(name)
+			if b == nil {
+				return fmt.Errorf("bucket %s is missing", name)
+			}
+			err := b.ForEach(func(key, value []byte) error {
+				sum ^= pairSum(key, value)
+				return verifyPair(name, key, value)
+			})
+			if err != nil {
+				return err
+			}
+		}
+		// Earlier releases write no checksum, and leave that of a later one outdated.
+		transaction, want, err := storedSum(tx)
+		if err == nil && transaction == tx.ID() && sum != want {
+			err = fmt.Errorf("the checksum of its content is %016x, not %016x", sum, want)
+		}
+		return err
+	})
+	return sum, err
+}
+
+func verifyPair(bucket, key, value []byte) (err error) {
+	switch {
+	case bytes.Equal(bucket, confBucket):
+		_, err = unchecked(key, value)
+	case len(key) != 8:
+		err = errors.New("it is no log index")
+	default:
+		return decodeEntry(binary.BigEndian.Uint64(key), value, &raft.Log{})
+	}
+	if err != nil {
+		return fmt.Errorf("key %q: %w", clip.Name(string(key)), err)
+	}
+	return nil
+}
+
+func decodeEntry(index uint64, b []byte, l *raft.Log) error {
+	*l = raft.Log{} // the decoder would reuse the buffers of an earlier entry
+	err := codec.NewDecoder(bytes.NewReader(b), msgpack).Decode(l)
+	if err == nil {
+		err = unseal(index, l)
+	}
+	if err != nil {
+		return fmt.Errorf("entry %d: %w", index, err)
+	}
+	return nil
+}
+
+func storedSum(tx *bbolt.Tx) (transaction int, sum uint64, err error) {
+	if tx.Bucket(sumBucket) == nil {
+		return 0, 0, nil
+	}
+	b, err := unchecked(sumBucket, tx.Bucket(sumBucket).Get(sumBucket))
+	if err != nil || len(b) != 16 {
+		return 0, 0, errors.New("the checksum of its content is unreadable")
+	}
+	return int(binary.BigEndian.Uint64(b)), binary.BigEndian.Uint64(b[8:]), nil
+}
+
+func storeSum(tx *bbolt.Tx, sum uint64) error {
+	b := binary.BigEndian.AppendUint64(nil, uint64(tx.ID()))
+	return tx.Bucket(sumBucket).Put(sumBucket, checked(sumBucket, binary.BigEndian.AppendUint64(b, sum)))
+}
+
+// initialize creates what a new or older file lacks; sum is the result of verify.
+func (f logFile) initialize(sum uint64) error {
+	return f.db.Update(func(tx *bbolt.Tx) error {
+		for _, name := range [][]byte{logsBucket, confBucket, sumBucket} {
+			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
+				return err
+			}
+		}
+		return storeSum(tx, sum)
+	})
+}
+
+// pair is one change; a nil value deletes the key.
+type pair struct{ key, value []byte }
+
+// write makes changes durable in one transaction.
+func (f logFile) write(bucket []byte, changes ...pair) error {
+	return f.db.Update(func(tx *bbolt.Tx) error {
+		_, sum, err := storedSum(tx)
+		if err != nil {
+			return err
+		}
+		b := tx.Bucket(bucket)
+		for _, c := range changes {
+			sum ^= pairSum(c.key, b.Get(c.key)) ^ pairSum(c.key, c.value)
+			if c.value == nil {
+				err = b.Delete(c.key)
+			} else {
+				err = b.Put(c.key, c.value)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return storeSum(tx, sum)
+	})
+}
+
+func (f logFile) get(bucket, key []byte) (value []byte, err error) {
+	err = f.db.View(func(tx *bbolt.Tx) error {
+		if value = bytes.Clone(tx.Bucket(bucket).Get(key)); value == nil {
+			return errKeyNotFound
+		}
+		return nil
+	})
+	return value, err
+}
+
+// index returns the log index that a cursor moves to, 0 if the log is empty.
+func (f logFile) index(move func(*bbolt.Cursor) (key, value []byte)) (index uint64, err error) {
+	err = f.db.View(func(tx *bbolt.Tx) error {
+		if key, _ := move(tx.Bucket(logsBucket).Cursor()); key != nil {
+			index = binary.BigEndian.Uint64(key)
+		}
+		return nil
+	})
+	return index, err
+}
+
+// deleteEntries deletes a range of the log, which may have gaps.
+func (f logFile) deleteEntries(from, to uint64) error {
+	var changes []pair
+	err := f.db.View(func(tx *bbolt.Tx) error {
+		c := tx.Bucket(logsBucket).Cursor()
+		for key, _ := c.Seek(indexKey(from)); key != nil && binary.BigEndian.Uint64(key) <= to; key, _ = c.Next() {
+			changes = append(changes, pair{key: bytes.Clone(key)})
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return f.write(logsBucket, changes...)
+}
