@@ -41,6 +41,7 @@ func Suffix(s string) SinkOption { return func(c *sinkConfig) { c.suffix = s } }
 type format[T any] struct {
 	header []byte // at the start of each file
 	append func(dst []byte, v *T) ([]byte, error)
+	custom bool // append calls a function of the program, which may change or keep the record
 }
 
 // WriteLines writes records as text, one per line: strings as they are, others as fmt.Sprintf("%+v") does.
@@ -71,7 +72,9 @@ func WriteLines[T any](dir string, opts ...SinkOption) stream.Sink[T] {
 // WriteFunc writes what appendRecord appends for each record, line end included. Files are as for WriteLines.
 func WriteFunc[T any](dir string, appendRecord func(dst []byte, v *T) []byte, opts ...SinkOption) stream.Sink[T] {
 	return newSink(dir, ".txt", opts, func() (format[T], error) {
-		return format[T]{append: func(dst []byte, v *T) ([]byte, error) { return appendRecord(dst, v), nil }}, nil
+		return format[T]{custom: true, append: func(dst []byte, v *T) ([]byte, error) {
+			return appendRecord(dst, v), nil
+		}}, nil
 	})
 }
 
@@ -160,6 +163,9 @@ type writer[T any] struct {
 	*parts
 	format format[T]
 }
+
+// BorrowsRecords implements stream.BorrowingWriter.
+func (w *writer[T]) BorrowsRecords() bool { return !w.format.custom }
 
 // Write formats one record.
 func (w *writer[T]) Write(v *T) error {

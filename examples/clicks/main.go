@@ -50,7 +50,7 @@ func keepSuccessful(clicks *stream.Stream[click], out string) {
 func sumPerMinute(clicks *stream.Stream[click], out string) {
 	timestamps := stream.Timestamps(func(c click) time.Time { return time.UnixMilli(c.TS) }).OutOfOrder(5 * time.Second)
 	byPage := stream.KeyBy(stream.EventTime(clicks, timestamps), func(c click) string { return c.Page })
-	sums := window.Sums(byPage, window.Tumbling(time.Minute), func(c click) int64 { return c.Bytes })
+	sums := window.Sums(byPage, window.Tumbling(time.Minute), func(c click) int64 { return c.Bytes }).UID("traffic")
 	rows := stream.Map(sums, func(r window.Result[string, int64]) traffic { return traffic{r.Key, r.Value} })
 	stream.To(rows, file.WriteJSON[traffic](out))
 }

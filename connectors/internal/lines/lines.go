@@ -9,7 +9,8 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"unsafe"
+
+	"github.com/flink-go/flink-go/internal/rawmem"
 )
 
 // ChunkSize is how much a Scanner reads at a time, unless told that there is less.
@@ -113,7 +114,7 @@ func text(line []byte) string {
 	if n := len(line); n > 0 && line[n-1] == '\r' {
 		line = line[:n-1]
 	}
-	return unsafe.String(unsafe.SliceData(line), len(line))
+	return rawmem.String(line)
 }
 
 // fill reads once, into a new chunk if this one is full.
