@@ -72,19 +72,22 @@ race: ## Unit tests with the race detector and checkptr
 	CGO_ENABLED=1 go test -race -short -count 1 -timeout 40m \
 	  $$(go list ./... | grep -vE '/(api/stream|examples/nexmark|internal/arch)$$')
 
+# Build flags for a Go runtime whose scheduling repeats with the seed.
+SEEDED   = $$(go run ./internal/simtest/seeded)
 SIMULATE = ../../.cache/sim.test -test.v -test.timeout 40m -test.run '^(TestSeeds|TestExactlyOnce)$$'
 
-sim: ## Simulated clusters with 10,000 seeds, in two processes (SEEDS=n, SEED=n for one)
+sim: ## Simulated clusters with 10,000 seeds, in two processes (SEEDS=n from FIRST, SEED=n for one)
 	@mkdir -p .cache
-	go test -c -o .cache/sim.test ./internal/sim
+	go test $(SEEDED) -c -o .cache/sim.test ./internal/sim
+	cd internal/sim && ../../.cache/sim.test -test.run '^TestSeedsRepeat$$'
 	@cd internal/sim; if [ -n "$(SEED)" ]; then $(SIMULATE) -seed $(or $(SEED),0); exit; fi; \
 	n=$$((($(or $(SEEDS),10000) + 1) / 2)); failed=0; \
-	$(SIMULATE) -seeds $$n & \
-	$(SIMULATE) -seeds $$n -first $$((n + 1)) || failed=1; \
+	$(SIMULATE) -seeds $$n -first $(or $(FIRST),1) & \
+	$(SIMULATE) -seeds $$n -first $$((n + $(or $(FIRST),1))) || failed=1; \
 	wait $$! && exit $$failed
 
 sim-pipelines: ## Simulated jobs that read each other, with 10,000 seeds (SEEDS=n)
-	go test -timeout 60m ./connectors/netty -run Simulated -seeds $(or $(SEEDS),10000)
+	go test $(SEEDED) -timeout 60m ./connectors/netty -run Simulated -seeds $(or $(SEEDS),10000)
 
 lint: $(TOOLS)/golangci-lint ## gofmt, go mod tidy and golangci-lint, on all code and tests
 	@files=$$(gofmt -l $(GO_FILES)); [ -z "$$files" ] || { echo "run make fmt:" $$files; exit 1; }

@@ -6,7 +6,8 @@ cd "$(dirname "$0")/.."
 passed=0 failed=0
 while read -r dir target; do
   echo "== $dir $target"
-  if go test "./$dir" -run '^$' -fuzz "^$target\$" -fuzztime "$1" "${@:3}" </dev/null; then
+  # By default, minimizing one large input may take a whole minute.
+  if go test "./$dir" -run '^$' -fuzz "^$target\$" -fuzztime "$1" -fuzzminimizetime 200x "${@:3}" </dev/null; then
     passed=$((passed + 1))
   else
     failed=$((failed + 1))

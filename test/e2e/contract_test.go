@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/flink-go/flink-go/internal/prereq"
 )
 
 // sessionCluster is a cluster with a job that runs on and has completed a checkpoint.
@@ -158,12 +160,9 @@ func readYAML(t *testing.T, file string) map[string]any {
 // TestContract: Schemathesis asks a cluster all that Flink's description and ours have. What is there is answered in the
 // described shape; what nobody should send (B-21, B-23) is refused as a mistake of the client, and harms nothing.
 func TestContract(t *testing.T) {
+	t.Parallel()
 	if err := exec.Command("servers/schemathesis.sh", "status").Run(); err != nil {
-		const how = "Schemathesis is not installed: test/e2e/servers/schemathesis.sh install"
-		if os.Getenv("CI") != "" {
-			t.Fatal(how)
-		}
-		t.Skip(how)
+		prereq.Missing(t, "Schemathesis is not installed: test/e2e/servers/schemathesis.sh install")
 	}
 	c := startSession(t)
 	flink := readYAML(t, "servers/flink-rest-2.2.1.yml")

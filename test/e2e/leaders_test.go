@@ -21,6 +21,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/prereq"
 	"github.com/flink-go/flink-go/rpc/wire"
 	"github.com/flink-go/flink-go/runtime/registry"
 	"github.com/flink-go/flink-go/test/chaos/ledger"
@@ -277,6 +278,7 @@ func (r *running) stop() {
 // hands over; and so does a TaskManager, whose tasks move. The deadlines are asserted in simulated time, by
 // TestLeaderChangeDeadlines in runtime/registry/node and TestTaskManagersDrainInTime in internal/sim.
 func TestR01_R55_LeaderIsKilled(t *testing.T) {
+	t.Parallel()
 	r := start(t, 3)
 	before, last := r.attempts(), r.completed()
 	for range either(3, 20) {
@@ -316,6 +318,7 @@ func TestR01_R55_LeaderIsKilled(t *testing.T) {
 // A leader sleeps while checkpoints, their removal and a savepoint are under way, and wakes up when another one leads: nothing that it still does is
 // seen, and no file that the other one refers to is gone.
 func TestR02_LeaderSleeps(t *testing.T) {
+	t.Parallel()
 	r := start(t, 3)
 	before := r.attempts()
 	p := r.leader()
@@ -399,6 +402,7 @@ func pause(t *testing.T, d time.Duration) {
 
 // The leader is lost while a job waits for its restart: it goes on from its checkpoint. The leader is lost while a job is canceled: it stays canceled.
 func TestR08_LeaderIsLostWhileAJobChanges(t *testing.T) {
+	t.Parallel()
 	// Long enough to be seen: the wait for the restart, and that for tasks which cannot end.
 	r := start(t, 3, "restart-strategy.fixed-delay.delay=20 s", "heartbeat.timeout=1 min", "high-availability.takeover-timeout=10 s")
 	last := r.completed()
@@ -450,6 +454,7 @@ func TestR08_LeaderIsLostWhileAJobChanges(t *testing.T) {
 
 // Two of three JobManagers are down for a while: tasks go on, nothing is confirmed, and checkpoints go on without a restart when they are back.
 func TestR12_MajorityIsDown(t *testing.T) {
+	t.Parallel()
 	r := start(t, 3, "rest.await-leader-timeout=100 ms")
 	before := r.attempts()
 	p := r.leader()
@@ -510,6 +515,7 @@ func (r *running) committed() (names []string) {
 
 // Everything is killed at once and started in any order: all is back and exact. With three JobManagers, and with one that has only its disk.
 func TestR56_EverythingIsKilled(t *testing.T) {
+	t.Parallel()
 	for _, n := range []int{1, 3} {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {
 			r := start(t, n, "high-availability.takeover-timeout=10 s")
@@ -558,6 +564,7 @@ func TestR56_EverythingIsKilled(t *testing.T) {
 // The leader is killed while jobs are submitted, start, run and end: a submission that was confirmed is there, whoever leads, and each job runs to its
 // end once. The client repeats a request whose answer was lost (R-06, R-07, P-1).
 func TestR06_R07_LeaderIsKilledWhileJobsComeAndGo(t *testing.T) {
+	t.Parallel()
 	m := cluster(t, machine.Options{JobManagers: 3, TaskManagers: 3})
 	r := &running{t: t, m: m}
 	seed := uint64(time.Now().UnixNano())
@@ -627,6 +634,7 @@ func TestR06_R07_LeaderIsKilledWhileJobsComeAndGo(t *testing.T) {
 
 // What one JobManager was given or asked for is there when it is gone: a program that was uploaded runs, and the trigger id of a savepoint has its outcome.
 func TestClientsGoOnUnderTheNextLeader(t *testing.T) {
+	t.Parallel()
 	r := start(t, 3)
 	p := r.leader()
 	others := slices.DeleteFunc(slices.Clone(r.m.JobManagers), func(x *machine.Process) bool { return x == p })
@@ -689,6 +697,7 @@ func TestClientsGoOnUnderTheNextLeader(t *testing.T) {
 
 // Leadership is taken away while a JobManager is still taking the job over, again and again: no task is restarted, none is started twice.
 func TestR03_LeadershipMovesOnAtOnce(t *testing.T) {
+	t.Parallel()
 	r := start(t, 3)
 	before, last := r.attempts(), r.completed()
 	rounds, sessions := either(6, 60), map[int64]bool{}
@@ -723,8 +732,9 @@ func TestR03_LeadershipMovesOnAtOnce(t *testing.T) {
 
 // What was confirmed is on the disk: where that takes some time for each synchronous write, no answer comes sooner (P-1).
 func TestAnswersWaitForTheDisk(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("strace"); err != nil {
-		t.Skip("slowing a disk down needs strace")
+		prereq.Missing(t, "slowing a disk down needs strace")
 	}
 	const commits, each = 10, 50 * time.Millisecond
 	m := cluster(t, machine.Options{JobManagers: 1})
@@ -772,6 +782,7 @@ func TestAnswersWaitForTheDisk(t *testing.T) {
 // What people do with the registry: they see who leads and how far it is, give leadership to another JobManager, and let one in again that has lost its
 // disk, which counts for nothing until then. The job notices none of it.
 func TestRegistryIsLookedAfter(t *testing.T) {
+	t.Parallel()
 	r := start(t, 3)
 	before := r.attempts()
 	p := r.leader()
