@@ -100,8 +100,9 @@ var layers = map[string][]string{
 	"internal/operators": {"core", "graph/operator", "graph/snapshot", "internal/drops", "internal/records", "internal/state",
 		"api/stream/state"},
 
-	"formats/":    {},
-	"connectors/": {"core", "formats/", "graph/operator", "api/stream", "api/stream/state", "connectors/internal/"},
+	"formats":     {},
+	"formats/":    {"formats", "formats/"},
+	"connectors/": {"core", "formats", "formats/", "graph/operator", "api/stream", "api/stream/state", "connectors/internal/"},
 	// Pipelines are a data plane of their own: frames and codecs are those of the other one.
 	"connectors/netty": {"core", "graph/codec", "graph/operator", "api/stream", "api/stream/state", "internal/certs", "internal/frame", "internal/rawio"},
 	// Another store for topics, with its library.
