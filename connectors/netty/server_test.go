@@ -723,13 +723,14 @@ func TestNewSubscriberKnowsOldStreams(t *testing.T) {
 	r.memory -= memory
 	r.mu.Unlock()
 	c := r.subscribe("new", func(h *hello) { h.Start.Earliest = true })
-	r.until("it has come", func() bool { return len(r.handlers) == 1 })
+	c.read(t, 1, false) // the server knows the subscriber before the subscriber learns the era from its welcome
 	c.leave()
 	r.until("it has left", func() bool { return len(r.handlers) == 0 })
 	r.mu.Lock()
 	r.forget(r.subscribers["new"])
 	r.mu.Unlock()
-	c.items, c.received = nil, map[streamID]*received{{Subtask: 1}: {shares: []share{{0, 4, 1, 7}}}} // as if it had come to another subtask first
+	// As if it had connected to another subtask first.
+	c.items, c.got, c.received = nil, nil, map[streamID]*received{{Subtask: 1}: {shares: []share{{0, 4, 1, 7}}}}
 	c.connect(r)
 	if c.read(t, 200, true); c.got[0] != 301 {
 		t.Errorf("it begins with record %d, want 301", c.got[0])
