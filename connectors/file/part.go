@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -46,6 +47,7 @@ type parts struct {
 	name   string // of file
 	size   int64  // written to file, without buf
 	buf    []byte
+	footer io.Closer   // of a bulk format
 	timer  *time.Timer // for RollEvery
 	err    error       // of a file, see fail
 
@@ -266,6 +268,12 @@ func (p *parts) roll() error {
 
 // fill ends the file in progress.
 func (p *parts) fill() (*fullPart, error) {
+	if footer := p.footer; footer != nil {
+		p.footer = nil
+		if err := footer.Close(); err != nil {
+			return nil, p.fail(fmt.Errorf("complete part file: %w", err))
+		}
+	}
 	if err := p.flush(); err != nil {
 		return nil, err
 	}
