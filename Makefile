@@ -21,8 +21,8 @@ help: ## Show this list
 
 all: build lint test ## Build, lint and test
 
-demo: ## Count the words of the Go source tree of this machine on an embedded cluster
-	@go run ./examples/wordcount --input "$$(go env GOROOT)/src" --top 15
+demo: ## Revenue per product in event-time windows for 20 seconds, with the dashboard on a free port
+	@FLINKGO_SETTINGS='{"rest.port":"0"}' go run ./examples/demo
 
 build: ## Static binaries into bin/
 	@mkdir -p bin
