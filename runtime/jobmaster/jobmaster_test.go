@@ -344,7 +344,7 @@ func TestIdleSlotIsReleased(t *testing.T) {
 	})
 }
 
-// Splits go to one reader each; those of a failed one come back (ARCHITECTURE.md, decision 9).
+// Splits go to one reader each; those of a failed one come back (docs/design/scheduling.md).
 func TestSplits(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
 		a := c.addTM("a", 2)

@@ -1,0 +1,8 @@
+package p
+
+type Click struct {
+	Page string
+	At   time.Time
+}
+
+func build(*stream.Env)
