@@ -83,6 +83,8 @@ linters:
       - path: ^(cmd|examples|test/e2e/programs|test/chaos)/|example_test\.go$|_e2e_test\.go$
         linters: [forbidigo]
         text: fmt\.Print # programs and examples print
+      - path: ^bench/(oracle|peers)/|^test/differential/main\.go$
+        linters: [forbidigo, noctx] # commands that print their results and pace their load
       - path: _test\.go$|^internal/sim/|^(test|bench|examples)/
         linters: [gosec] # nobody attacks tests
       - path: ^(connectors/file/part|runtime/taskexecutor/process/cgroup_linux|web/rescale)\.go$

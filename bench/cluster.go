@@ -397,7 +397,7 @@ func javaOptions(template []byte) string {
 	return ""
 }
 
-// buildPeer compiles what bench/peer adds to the peer's programs, and returns the jar of both.
+// buildPeer compiles the workloads for Flink, once, and returns their jar.
 func buildPeer(ctx context.Context, s settings) (jar string, err error) {
 	jar = filepath.Join(s.work, "peer.jar")
 	if _, err := os.Stat(jar); err == nil {
@@ -407,13 +407,12 @@ func buildPeer(ctx context.Context, s settings) (jar string, err error) {
 	if err := os.MkdirAll(classes, 0o700); err != nil {
 		return "", fmt.Errorf("build the peer: %w", err)
 	}
-	theirs, err := filepath.Abs(filepath.Join(s.peer, "target", "flink-bench.jar"))
-	if err != nil {
-		return "", fmt.Errorf("build the peer: %w", err)
+	sources, err := filepath.Glob(filepath.Join(s.peer, "src", "*.java"))
+	if err != nil || len(sources) == 0 {
+		return "", fmt.Errorf("build the peer: no Java sources in %s", filepath.Join(s.peer, "src"))
 	}
 	for _, args := range [][]string{
-		{"jar", "xf", theirs},
-		{"javac", "-d", ".", "-cp", ".:" + filepath.Join(s.flinkHome, "lib", "*"), s.load},
+		append([]string{"javac", "-proc:none", "-d", ".", "-cp", filepath.Join(s.flinkHome, "lib", "*")}, sources...),
 		{"jar", "cf", jar, "bench"},
 	} {
 		var errs bytes.Buffer

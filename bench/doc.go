@@ -1,11 +1,10 @@
-// Command bench runs flink-go beside Apache Flink on the same workloads, pair by pair in one run, and checks every
-// result: a run whose checksum is wrong has no figure.
+// Command bench runs flink-go and Apache Flink on the same workloads, alternating in one run. It checks every result,
+// and a run with a wrong checksum gets no figure.
 //
-//	go run ./bench -flink-home DIR -peer DIR [flags] WORKLOAD...
+//	go run ./bench [-flink-home DIR] [flags] WORKLOAD...
 //
-// WORKLOAD is a query of Nexmark (q0, q1, q2, q3, q5, q5panes, q7, q8, q11, q18, q20), wordcount, latency, start, scale,
-// state, failover, failover-state, backpressure, sync or restore. The peer directory holds the same workloads as programs
-// for Flink with their bench.sh, and bench/peer what those lack; without -flink-home only flink-go runs. One JSON line
-// per run goes to -out, tables with medians, and with ratios beside the bars that they should reach, to standard output.
-// docs/benchmarks.md holds figures and the commands that made them.
+// WORKLOAD is a Nexmark query (q0, q1, q2, q3, q5, q5panes, q7, q8, q11, q18, q20), wordcount, latency, start, scale,
+// state, failover, failover-state, backpressure, sync, restore, ha or dashboard. peers/flink has the same workloads
+// for Flink, and oracle defines their input and correct results. Without -flink-home only flink-go runs. Each run adds
+// a JSON line to -out, and tables of medians and ratios go to standard output. docs/benchmarks.md has current figures.
 package main

@@ -22,10 +22,14 @@ func runFlink(ctx context.Context, s settings, c bcase) ([]line, error) {
 	case "backpressure":
 		return backpressureRun(ctx, s, c, flink)
 	}
+	jar, err := buildPeer(ctx, s)
+	if err != nil {
+		return nil, err
+	}
 	tms, slots := c.taskManagers()
 	cmd := exec.CommandContext(ctx, filepath.Join(s.peer, "bench.sh"), c.job)
 	env := map[string]string{"FLINK_HOME": s.flinkHome, "N": strconv.FormatInt(s.events, 10), "P": strconv.Itoa(s.parallelism),
-		"TMS": strconv.Itoa(tms), "SLOTS": strconv.Itoa(slots), "WARM": "1", "RUNS": "1", "TEXT": s.text, "QUIET": "20"}
+		"TMS": strconv.Itoa(tms), "SLOTS": strconv.Itoa(slots), "WARM": "1", "RUNS": "1", "TEXT": s.text, "QUIET": "20", "JAR": jar}
 	if s.interval > 0 {
 		env["CKPT"] = strconv.FormatInt(s.interval.Milliseconds(), 10)
 	}

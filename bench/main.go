@@ -103,7 +103,6 @@ const workloads = "q0 q1 q2 q3 q5 q5panes q7 q8 q11 q18 q20 wordcount latency st
 
 type settings struct {
 	flinkHome, peer, text, expected, out, work string
-	load                                       string // source of what is compiled with the peer's programs
 	oracle                                     string // folder of the program that computes right results
 	events                                     int64
 	pairs, parallelism                         int
@@ -130,8 +129,8 @@ func main() {
 	var setups, rates, scales string
 	var gigabytes float64
 	flag.StringVar(&s.flinkHome, "flink-home", os.Getenv("FLINK_HOME"), "directory of a Flink 2.2.1 distribution; empty: flink-go alone")
-	flag.StringVar(&s.peer, "peer", "../shared/peers/flink", "directory of the peer's bench.sh and its built jar")
-	flag.StringVar(&s.expected, "expected", "../shared/bench/expected.json", "right counts and checksums")
+	flag.StringVar(&s.peer, "peer", "bench/peers/flink", "directory of the workloads for Flink")
+	flag.StringVar(&s.expected, "expected", "bench/expected.json", "right counts and checksums")
 	flag.StringVar(&s.text, "text", "", "directory of the text of wordcount (oracle -words)")
 	flag.StringVar(&s.out, "out", "bench-results.jsonl", "file to append one JSON line per run to")
 	flag.Int64Var(&s.events, "events", 20_000_000, "Nexmark events")
@@ -151,7 +150,7 @@ func main() {
 	flag.Float64Var(&gigabytes, "gigabytes", 4, "state of a restore run; three times of it must be free on the disk")
 	flag.IntVar(&s.jobs, "jobs", 200, "jobs that a dashboard run looks at")
 	flag.BoolVar(&s.keep, "keep", false, "keep the folder of the clusters with their logs")
-	flag.StringVar(&s.oracle, "oracle", "../shared/bench/oracle", "program that computes right results of other numbers of events")
+	flag.StringVar(&s.oracle, "oracle", "bench/oracle", "program that computes right results of other numbers of events")
 	flag.Parse()
 	s.restore = int64(gigabytes * 1e9)
 	s.setups, s.rates, s.scales = strings.Split(setups, ","), strings.Split(rates, ","), strings.Split(scales, ",")
@@ -194,8 +193,8 @@ func run(ctx context.Context, s settings, jobs []string) error {
 		defer func() { _ = os.RemoveAll(work) }()
 	}
 	s.work = work
-	if s.load, err = filepath.Abs("bench/peer/Load.java"); err != nil {
-		return fmt.Errorf("find bench/peer: %w", err)
+	if s.peer, err = filepath.Abs(s.peer); err != nil {
+		return fmt.Errorf("find the workloads for Flink: %w", err)
 	}
 	if err := buildExamples(ctx, work); err != nil {
 		return err

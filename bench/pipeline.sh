@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Job pipelines beside bare TCP, Kafka and NATS, in turns: `make bench-pipeline`. PEERS is the folder of their harness; it
+# Job pipelines compared with bare TCP, Kafka and NATS, in turns: `make bench-pipeline`. The harness in peers/pipeline
 # needs Java 17 and Maven for Kafka. Settings: PAIRS (1), RATES (records a second, 0: as fast as possible), DURATION of each
 # run (10 s), ONLY (a regular expression on the peers' names), DELIVERIES. With KILLS it is another measurement, of flink-go alone: how soon
 # records flow again after so many kills of a publisher's worker, and of a subscriber's.
@@ -13,17 +13,16 @@ if [ -n "${KILLS:-}" ]; then
   exit
 fi
 
-peers=$(cd "${PEERS:-../shared/peers/pipeline}" && pwd)
 rates=${RATES:-10000,100000,300000,0}
 only=${ONLY:-^(tcp/1x1/batch|kafka/1x1/go-(linger0|txn)|nats/1x1/core)}
 deliveries=${DELIVERIES:-at-most-once at-least-once exactly-once exactly-once-committed}
 
 go build -o "$work/pipeline" ./bench/pipeline
-cp -r "$peers/." "$work/peers"
+cp -r bench/peers/pipeline "$work/peers"
 cd "$work/peers"
 mkdir -p bin work
 go build -o bin/pipelinepeers .
-go build -o bin/nats-server github.com/nats-io/nats-server/v2
+GOBIN=$PWD/bin go install github.com/nats-io/nats-server/v2@v2.15.2
 [ -d java/target/lib ] || mvn -q -B -f java/pom.xml compile dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=target/lib
 
 sync # what was built is not to be written while something is measured

@@ -12,15 +12,15 @@ import (
 )
 
 type click struct {
-	TS      int64    `json:"ts"`
-	User    string   `json:"user"`
-	Page    string   `json:"page"`
-	Country string   `json:"country"`
-	Status  int      `json:"status"`
-	Bytes   int64    `json:"bytes"`
-	Millis  float64  `json:"millis"`
-	Agent   string   `json:"agent"`
-	Tags    []string `json:"tags"`
+	TS      int64    `json:"ts" csv:"ts"`
+	User    string   `json:"user" csv:"user"`
+	Page    string   `json:"page" csv:"page"`
+	Country string   `json:"country" csv:"country"`
+	Status  int      `json:"status" csv:"status"`
+	Bytes   int64    `json:"bytes" csv:"bytes"`
+	Millis  float64  `json:"millis" csv:"millis"`
+	Agent   string   `json:"agent" csv:"agent"`
+	Tags    []string `json:"tags" csv:"-"`
 }
 
 type traffic struct {
@@ -28,11 +28,19 @@ type traffic struct {
 	Bytes int64  `json:"bytes"`
 }
 
-var jobs = map[string]func(clicks *stream.Stream[click], out string){"etl": keepSuccessful, "window": sumPerMinute}
+// jobs maps the name of each job to the format of its input and its logic.
+var jobs = map[string]*struct {
+	read    func(path string, options ...file.Option) stream.Source[click]
+	process func(clicks *stream.Stream[click], out string)
+}{
+	"etl":    {file.JSON[click], keepSuccessful},
+	"window": {file.JSON[click], sumPerMinute},
+	"csv":    {file.CSV[click], sumPerMinute},
+}
 
 func main() {
 	if len(os.Args) != 4 || jobs[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: clicks etl|window INPUT OUTPUT")
+		fmt.Fprintln(os.Stderr, "usage: clicks etl|window|csv INPUT OUTPUT")
 		os.Exit(2)
 	}
 	job.Main("clicks", func(env *stream.Env) { build(env, os.Args[1], os.Args[2], os.Args[3]) })
@@ -40,7 +48,7 @@ func main() {
 
 func build(env *stream.Env, name, in, out string) {
 	env.Parallelism(2)
-	jobs[name](stream.From(env, file.JSON[click](in)), out)
+	jobs[name].process(stream.From(env, jobs[name].read(in)), out)
 }
 
 func keepSuccessful(clicks *stream.Stream[click], out string) {

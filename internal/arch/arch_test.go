@@ -115,7 +115,8 @@ var layers = map[string][]string{
 	"test/": {"core", "api/rest", "api/job", "api/stream", "api/stream/state", "api/stream/window", "connectors/", "runtime/checkpoint/storage/s3",
 		"test/chaos/ledger", "test/chaos/machine"},
 	"bench/": {"core", "api/rest", "test/chaos/ledger", "test/chaos/machine"},
-	// A program that is measured.
+	// Programs that are measured.
+	"bench/compile":  {"api/job", "api/stream", "api/stream/window", "connectors/"},
 	"bench/pipeline": {"core", "api/job", "api/stream", "connectors/datagen", "connectors/netty", "test/chaos/machine"},
 
 	"internal/sources":      {"core", "graph/operator", "graph/snapshot", "rpc/proto", "internal/operators"},
@@ -164,8 +165,11 @@ func eachGoFile(t *testing.T, visit func(path, pkg string)) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") || d.Name() == "tools" || d.Name() == "testdata" || d.Name() == "node_modules") {
+		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" || d.Name() == "node_modules") {
 			return filepath.SkipDir
+		}
+		if _, err := os.Stat(filepath.Join(path, "go.mod")); err == nil && path != root {
+			return filepath.SkipDir // another module
 		}
 		if strings.HasSuffix(path, ".go") {
 			rel, err := filepath.Rel(root, filepath.Dir(path))
