@@ -1,0 +1,31 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+)
+
+var seeds = flag.Uint64("seeds", 30, "number of random programs")
+
+var setups = []setup{
+	{parallelism: 1, backend: "hashmap"},
+	{parallelism: 3, backend: "hashmap", unchained: true},
+	{parallelism: 2, backend: "pebble"},
+	{parallelism: 2, backend: "hashmap", crash: true},
+	{parallelism: 3, backend: "pebble", unchained: true, crash: true},
+}
+
+func TestResultsEqualTheModel(t *testing.T) {
+	t.Setenv("FLINKGO_ENV_LOG_LEVEL", "ERROR") // not each planned restart
+	for seed := range *seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			for _, s := range setups {
+				if err := check(t.Context(), seed, s, t.TempDir()); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+	}
+}
