@@ -352,7 +352,7 @@ func (s takingOver) waiting() string {
 		}
 	}
 	if missing == 0 {
-		return "its latest checkpoint, to go on from"
+		return "its latest checkpoint, to resume from"
 	}
 	return fmt.Sprintf("the TaskManagers of %d of %d subtasks, to take them over", missing, len(s.x.tasks))
 }

@@ -212,7 +212,7 @@ func (c *Coordinator) interrupted(cause error) {
 	if op := c.stop; op != nil {
 		c.stop = nil
 		c.ops.finish(op, c.now, op.Location, core.E("stop job with savepoint", core.Conflict, c.cfg.Job.ID.String(),
-			fmt.Errorf("the savepoint %s is complete and can be used, but the job failed while it stopped, and goes on from it: %w", op.Location, cause)))
+			fmt.Errorf("the savepoint %s is complete and can be used, but the job failed while it stopped, and resumes from it: %w", op.Location, cause)))
 		// Some tasks have stopped and others go on: all have to.
 		c.emit(FailJob{fmt.Errorf("the job failed while it stopped with savepoint %s: %w", op.Location, cause)})
 	}

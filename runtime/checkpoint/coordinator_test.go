@@ -207,7 +207,7 @@ func TestTaskFinishesWhileTheJobDrains(t *testing.T) {
 	x.want(must(x.c.Request(x.now, Request{ID: "r", Kind: Drain, Folder: "mem://x/sp"})), "trigger 1: source0 source1")
 	x.state(0, 1, core.ExecutionFinished)
 	x.want(x.c.Follow(x.now, true, nil), "aborted 1: source (2/2) finished without it", "discard sp",
-		"restart: savepoint 1 was given up after event time had ended for it: source (2/2) finished without it")
+		"restart: savepoint 1 was aborted after event time had ended for it: source (2/2) finished without it")
 }
 
 func must(effects []Effect, err error) []Effect {
@@ -518,7 +518,7 @@ func TestPeriodicCheckpointsGoOnBesideASavepointThatIsGivenUp(t *testing.T) {
 			x.now = later(x.now, at)
 			x.c.Tick(x.now)
 		}
-		if o, _ := x.c.Operation("a"); !strings.Contains(o.Failure.Error(), "given up for the 20th time") || completed == 0 {
+		if o, _ := x.c.Operation("a"); !strings.Contains(o.Failure.Error(), "aborted for the 20th time") || completed == 0 {
 			t.Errorf("%s: %+v, after periodic checkpoint %d", kind, o, completed)
 		}
 	}

@@ -81,7 +81,7 @@ func (c *Coordinator) isSettled(checkpoint int64) bool { return len(c.unsettledB
 func (c *Coordinator) unsettledNames(checkpoint int64) (names []string) {
 	const enough = 5
 	for _, t := range c.unsettledBy(checkpoint, enough) {
-		names = append(names, taskName(c.cfg.Job, t.Vertex, t.Subtask)+": what it has read may still be taken back")
+		names = append(names, taskName(c.cfg.Job, t.Vertex, t.Subtask)+": its upstream job may still roll back")
 	}
 	return names
 }
@@ -210,19 +210,19 @@ func (c *Coordinator) goBack() {
 	source := taskName(c.cfg.Job, v.by.Vertex, v.by.Subtask)
 	kept := slices.DeleteFunc(c.store.all(), func(done *Completed) bool { return done.ID > v.after })
 	fails := func(why string) {
-		c.emit(FailJob{core.E("go back to an earlier checkpoint", core.Invalid, c.cfg.Job.ID.String(), errors.New(why))})
+		c.emit(FailJob{core.E("roll back to an earlier checkpoint", core.Invalid, c.cfg.Job.ID.String(), errors.New(why))})
 	}
 	switch restored := c.cfg.Job.Restore.Path; {
 	case v.after < c.final.latest:
-		fails(fmt.Sprintf("%s has read what was taken back since checkpoint %d, but checkpoint %d is final: its effects are committed",
+		fails(fmt.Sprintf("%s has read records that were rolled back upstream since checkpoint %d, but checkpoint %d is final: its effects are committed",
 			source, v.after, c.final.latest))
 		return
 	case len(kept) == 0 && restored != "":
-		fails(fmt.Sprintf("the job was started from %s, before which %s had read what was taken back since: start it from an earlier savepoint, or from none",
+		fails(fmt.Sprintf("the job was started from %s, before which %s had read records that were rolled back upstream: start it from an earlier savepoint, or from none",
 			restored, source))
 		return
 	}
-	cause := fmt.Errorf("what %s had read since checkpoint %d was taken back", source, v.after)
+	cause := fmt.Errorf("what %s had read since checkpoint %d was rolled back upstream", source, v.after)
 	c.steady = false
 	c.interrupted(cause)
 	forgotten := c.store.cut(v.after)

@@ -222,7 +222,7 @@ func (c *Coordinator) giveUp(p *pending, cause error) {
 	}
 	for _, op := range asked {
 		if op.begins >= maxBegins {
-			c.ops.finish(op, c.now, "", fmt.Errorf("checkpoint %d was given up for the %dth time: %w", p.id, op.begins, cause))
+			c.ops.finish(op, c.now, "", fmt.Errorf("checkpoint %d was aborted for the %dth time: %w", p.id, op.begins, cause))
 			continue
 		}
 		op.Checkpoint, op.hold = 0, c.now.Add(wait(op.begins-1))
@@ -259,7 +259,7 @@ func (c *Coordinator) abort(p *pending, cause error, fault bool) {
 		c.emit(Discard{p.folder})
 	}
 	if p.kind == Drain && c.halted == nil {
-		c.emit(Restart{fmt.Errorf("savepoint %d was given up after event time had ended for it: %w", p.id, cause)})
+		c.emit(Restart{fmt.Errorf("savepoint %d was aborted after event time had ended for it: %w", p.id, cause)})
 	}
 	for _, op := range p.askedBy {
 		failure := cause

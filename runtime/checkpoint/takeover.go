@@ -24,7 +24,7 @@ func (c *Coordinator) TakenOver(now time.Time, highest int64, stop bool) []Effec
 	for _, op := range c.ops.byID {
 		if op != c.stop && op.stops() && !op.Done {
 			c.ops.finish(op, c.now, op.Location, core.E("stop job with savepoint", core.Conflict, c.cfg.Job.ID.String(),
-				fmt.Errorf("the savepoint %s is complete and can be used, but the job was restarted, and goes on from it", op.Location)))
+				fmt.Errorf("the savepoint %s is complete and can be used, but the job was restarted, and resumes from it", op.Location)))
 		}
 	}
 	tasks := c.deployed()

@@ -36,13 +36,13 @@ func newLeadership(self string, log *slog.Logger, begin func(context.Context, *p
 
 // Lead implements registry.Contender: a session has components of its own, and nothing of an earlier one.
 func (l *leadership) Lead(ctx context.Context, leader *pb.RegistryLeader) error {
-	l.log.Info("this JobManager leads", "member", l.self, "epoch", leader.GetEpoch())
+	l.log.Info("this JobManager is the leader", "member", l.self, "epoch", leader.GetEpoch())
 	ctl, err := l.begin(ctx, leader)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.failed = err
 	if err != nil {
-		l.log.Error("this JobManager cannot lead", "epoch", leader.GetEpoch(), "error", err)
+		l.log.Error("this JobManager cannot act as leader", "epoch", leader.GetEpoch(), "error", err)
 		l.signal()
 		return err
 	}
@@ -67,7 +67,7 @@ func (l *leadership) StepDown(cause error) {
 	if ctl == nil {
 		return
 	}
-	l.log.Info("this JobManager leads no more", "member", l.self, "cause", cause)
+	l.log.Info("this JobManager lost leadership", "member", l.self, "cause", cause)
 	if err := ctl.close(); err != nil {
 		l.log.Warn("the leader session did not end in good order", "error", err)
 	}
@@ -88,7 +88,7 @@ func (l *leadership) follow(ctx context.Context, r registry.Registry) {
 			return
 		}
 		if err != nil {
-			l.log.Warn("the registry does not tell who leads", "error", err)
+			l.log.Warn("cannot read the leader from the registry", "error", err)
 			select {
 			case <-time.After(followPause):
 			case <-ctx.Done():
@@ -192,7 +192,7 @@ type thisSession struct {
 func (t thisSession) Invoke(ctx context.Context, to rpc.Address, call *rpc.Invocation) (any, error) {
 	ctl := t.leadership.session()
 	if ctl == nil {
-		text := "this JobManager does not lead"
+		text := "this JobManager is not the leader"
 		if problem := t.member.Problem(); problem != "" {
 			text += ": " + problem
 		}

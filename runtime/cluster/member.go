@@ -90,7 +90,7 @@ func (m *memoryMember) Members(context.Context) (*pb.RequestMembersResponse, err
 
 // ChangeMembers implements registry.Group.
 func (m *memoryMember) ChangeMembers(context.Context, *pb.ChangeMembersRequest) error {
-	return core.E("change members", core.Invalid, "", errors.New("this registry is in the memory of one process, nobody can join it"))
+	return core.E("change members", core.Invalid, "", errors.New("this registry is in the memory of one process and cannot be joined"))
 }
 
 // Problem implements registry.Group.

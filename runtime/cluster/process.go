@@ -133,7 +133,7 @@ func serve(flags processFlags, environ []string, stderr io.Writer, logPath conf.
 		return err
 	}
 	if err := sayReady(comp.Ready()); err != nil {
-		log.Warn("nobody heard that the process is ready", "error", err)
+		log.Warn("cannot report readiness to the parent process", "error", err)
 	}
 	watchLifeline(comp, cancel)
 	var cause error

@@ -113,7 +113,7 @@ func lastWords(path string, offset int64) string {
 	defer func() { _ = f.Close() }()
 	b, _ := io.ReadAll(io.NewSectionReader(f, offset, 64<<10))
 	if b = bytes.TrimSpace(b); len(b) == 0 {
-		return "it ended at once and said nothing"
+		return "it exited at once without output"
 	}
 	return string(b)
 }

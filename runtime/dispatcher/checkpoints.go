@@ -187,12 +187,12 @@ func (d *Dispatcher) dispose(ctx context.Context, path string) error {
 		if used, err := r.goesBackTo(ctx, meta.URL); err != nil {
 			return err
 		} else if used {
-			return core.E(op, core.Conflict, meta.URL, fmt.Errorf("job %s cannot be gone on with now, and would go back to it: cancel the job to have it forgotten", r.id))
+			return core.E(op, core.Conflict, meta.URL, fmt.Errorf("job %s cannot be recovered now, and would restore from it: cancel the job to remove it", r.id))
 		}
 	}
 	masters, err := rpc.Call(ctx, d.endpoint, func() (all []JobMaster, _ error) {
 		soon := func(id core.JobID) error {
-			return core.E(op, core.Unavailable, meta.URL, fmt.Errorf("job %s is only just starting, and may go back to it: ask again", id))
+			return core.E(op, core.Unavailable, meta.URL, fmt.Errorf("job %s is still starting, and may restore from it: try again", id))
 		}
 		for _, r := range d.runners {
 			switch {
@@ -215,7 +215,7 @@ func (d *Dispatcher) dispose(ctx context.Context, path string) error {
 	}
 	for _, m := range masters {
 		if id, used := m.GoesBackTo(ctx, meta.URL); used {
-			return core.E(op, core.Conflict, meta.URL, fmt.Errorf("job %s would go back to it after a failure, until its next checkpoint is complete", id))
+			return core.E(op, core.Conflict, meta.URL, fmt.Errorf("job %s would restore from it after a failure, until its next checkpoint is complete", id))
 		}
 	}
 	if err := checkpoint.Remove(ctx, meta.Refs.Folder()); err != nil {

@@ -258,7 +258,7 @@ func (d *Dispatcher) SubmitJob(ctx context.Context, in *pb.SubmitJobRequest) (*p
 		}
 		return &pb.SubmitJobResponse{}, r.storeErr
 	case <-d.closing:
-		return nil, core.E("submit job", core.Unavailable, id, errors.New("this JobManager leads no more, and it is not known whether the job was stored: submit it again under the same id"))
+		return nil, core.E("submit job", core.Unavailable, id, errors.New("this JobManager lost leadership, and it is not known whether the job was stored: submit it again under the same id"))
 	case <-ctx.Done():
 		return nil, rpc.ContextError(ctx, "submit job", id)
 	}
@@ -417,7 +417,7 @@ func (d *Dispatcher) answer(ctx context.Context, op, id string, stored <-chan er
 	case err := <-stored:
 		return err
 	case <-d.closing:
-		return core.E(op, core.Unavailable, id, errors.New("this JobManager leads no more: ask again"))
+		return core.E(op, core.Unavailable, id, errors.New("this JobManager lost leadership: try again"))
 	case <-ctx.Done():
 		return rpc.ContextError(ctx, op, id)
 	}
@@ -465,7 +465,7 @@ func (d *Dispatcher) cancelStored(r *jobManagerRunner, done chan<- error) {
 // unlessFenced makes of an error that says that another JobManager leads one that says to ask again.
 func unlessFenced(op, id string, err error) error {
 	if core.KindOf(err) == core.Fenced {
-		return core.E(op, core.Unavailable, id, fmt.Errorf("another JobManager leads now: %w", err))
+		return core.E(op, core.Unavailable, id, fmt.Errorf("another JobManager is the leader now: %w", err))
 	}
 	return err
 }
@@ -510,7 +510,7 @@ func (d *Dispatcher) notThere(ctx context.Context, op string, rawID []byte, unkn
 	case err != nil:
 		return core.E(op, core.Unavailable, id.String(), err)
 	case len(entries) > 0:
-		return core.E(op, core.Unavailable, id.String(), errors.New("another JobManager leads, and knows the job"))
+		return core.E(op, core.Unavailable, id.String(), errors.New("the job belongs to the new leader"))
 	}
 	return unknown
 }
@@ -549,7 +549,7 @@ func (d *Dispatcher) awaitRecovery(ctx context.Context, op, id string) error {
 	case <-d.recovered:
 		return nil
 	case <-d.closing:
-		return core.E(op, core.Unavailable, id, errors.New("this JobManager leads no more"))
+		return core.E(op, core.Unavailable, id, errors.New("this JobManager lost leadership"))
 	case <-ctx.Done():
 		return core.E(op, core.Unavailable, id, fmt.Errorf("the jobs are being recovered: %w", context.Cause(ctx)))
 	}

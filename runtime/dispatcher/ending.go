@@ -37,7 +37,7 @@ func (d *Dispatcher) end(r *jobManagerRunner, final *scheduler.ArchivedJob) {
 	r.final = final
 	result, err := newResult(r.digest, r.job.Program.Blob, final)
 	if err != nil { // there is something in it that JSON cannot say: how it ended can always be said
-		d.log.Error("the picture of an ended job was not kept", logJob, r.job.ID, "error", err)
+		d.log.Error("the final status of an ended job was not kept", logJob, r.job.ID, "error", err)
 		picture := failedJob(r, err, d.now())
 		picture.Status, picture.Failure = final.Status, final.Failure
 		if result, err = newResult(r.digest, r.job.Program.Blob, picture); err != nil {
@@ -53,7 +53,7 @@ func (d *Dispatcher) end(r *jobManagerRunner, final *scheduler.ArchivedJob) {
 			if core.KindOf(err) != core.TooLarge {
 				break
 			}
-			d.log.Warn("the picture of an ended job is larger than the registry takes; details are left out", logJob, less.ID, "bytes", len(result.GetJob()), "error", err)
+			d.log.Warn("the final status of an ended job is too large for the registry; details are left out", logJob, less.ID, "bytes", len(result.GetJob()), "error", err)
 			summary := result.GetSummary()
 			if result, err = newResult(r.digest, program, less); err == nil {
 				result.Summary = summary
@@ -66,7 +66,7 @@ func (d *Dispatcher) end(r *jobManagerRunner, final *scheduler.ArchivedJob) {
 		return revision, err
 	}, func(revision int64, err error) {
 		if err != nil {
-			d.log.Warn("end of job was not stored; whoever leads goes on with it", logJob, r.job.ID, "error", err)
+			d.log.Warn("end of job was not stored; the next leader recovers it", logJob, r.job.ID, "error", err)
 			return
 		}
 		d.ended(r, result, revision)

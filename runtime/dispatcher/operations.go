@@ -149,7 +149,7 @@ func (d *Dispatcher) recoverOperation(e *pb.RegistryEntry) {
 
 // RequestCheckpointOperation tells what became of a TriggerCheckpoint, RescaleJob or DisposeSavepoint.
 func (d *Dispatcher) RequestCheckpointOperation(ctx context.Context, in *pb.RequestCheckpointOperationRequest) (*pb.RequestCheckpointOperationResponse, error) {
-	var unknown error = core.E("request operation", core.NotFound, in.GetTriggerId(), errors.New("there is none with this trigger id, or it is long over"))
+	var unknown error = core.E("request operation", core.NotFound, in.GetTriggerId(), errors.New("the trigger id is unknown or has expired"))
 	if len(in.GetJobId()) > 0 {
 		out, err := d.operationOfJob(ctx, in.GetJobId(), in.GetTriggerId())
 		if err == nil || core.KindOf(err) == core.Invalid {

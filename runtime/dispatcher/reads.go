@@ -134,7 +134,7 @@ func (d *Dispatcher) RequestJobResult(ctx context.Context, in *pb.RequestJobResu
 	case <-wait.C:
 		return &pb.RequestJobResultResponse{Status: core.JobRunning.String()}, nil
 	case <-d.closing:
-		return nil, core.E("request job result", core.Unavailable, r.id.String(), errors.New("this JobManager leads no more: ask again"))
+		return nil, core.E("request job result", core.Unavailable, r.id.String(), errors.New("this JobManager lost leadership: try again"))
 	case <-ctx.Done():
 		return nil, rpc.ContextError(ctx, "request job result", r.id.String())
 	}

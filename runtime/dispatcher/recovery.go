@@ -236,7 +236,7 @@ func (d *Dispatcher) need(program core.BlobKey) {
 // it stays, and its checkpoints do: the next leader goes on with it if it can.
 func (d *Dispatcher) refuse(r *jobManagerRunner, cause error) {
 	d.log.Error("job cannot be gone on with; what is stored of it is kept", logJob, r.job.ID, "error", cause)
-	r.result = resultOf(d.show(r, r.record, fmt.Errorf("the job cannot be gone on with, and is kept as it is: the next JobManager that leads tries again, unless it is canceled: %w", cause)))
+	r.result = resultOf(d.show(r, r.record, fmt.Errorf("the job cannot be recovered, and is kept as it is: the next leader tries again, unless it is canceled: %w", cause)))
 	close(r.ended)
 	delete(d.runners, r.job.ID)
 	why, master := strings.ToValidUTF8(cause.Error(), "?"), r.master

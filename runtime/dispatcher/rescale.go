@@ -195,7 +195,7 @@ func latestOf(ctx context.Context, master JobMaster, job *scheduler.ArchivedJob)
 		latest = s
 	}
 	if latest == nil || !latest.Final {
-		return o, core.E("rescale job", core.Conflict, job.ID.String(), fmt.Errorf("nothing of it runs, and it has no checkpoint that it could go on from; it waits for %s",
+		return o, core.E("rescale job", core.Conflict, job.ID.String(), fmt.Errorf("nothing of it runs, and it has no checkpoint to resume from; it waits for %s",
 			cmp.Or(job.Waiting, "its restart")))
 	}
 	return scheduler.CheckpointOperation{Checkpoint: latest.ID, Location: latest.Path}, nil
@@ -321,8 +321,8 @@ func (d *Dispatcher) await(r *jobManagerRunner, m JobMaster) {
 		}
 		d.log.Info("job was rescaled", logJob, r.job.ID)
 		if unstored != nil {
-			unstored = core.E("rescale job", core.KindOf(unstored), r.job.ID.String(), fmt.Errorf("it runs as it was to, until another JobManager leads, since that is not stored: %w", unstored))
-			d.log.Error("the next JobManager that leads goes on with the old graph", logJob, r.job.ID, "error", unstored)
+			unstored = core.E("rescale job", core.KindOf(unstored), r.job.ID.String(), fmt.Errorf("it runs with the new parallelism only until the leader changes, since that is not stored: %w", unstored))
+			d.log.Error("the next leader resumes the old graph", logJob, r.job.ID, "error", unstored)
 		}
 		d.moved(r, r.moves[mv.trigger], unstored)
 	})
@@ -339,7 +339,7 @@ func (d *Dispatcher) movesBack(r *jobManagerRunner, final *scheduler.ArchivedJob
 		cause = final.Failure.Message
 	}
 	old := r.master
-	d.moved(r, r.moves[mv.trigger], core.E("rescale job", core.Conflict, r.job.ID.String(), fmt.Errorf("the job goes on as it was: %s", cause)))
+	d.moved(r, r.moves[mv.trigger], core.E("rescale job", core.Conflict, r.job.ID.String(), fmt.Errorf("the job continues unchanged: %s", cause)))
 	r.move, mv.onTrial = mv, false
 	r.master = nil
 	r.between(true)

@@ -228,7 +228,7 @@ func TestRescaleFails(t *testing.T) {
 		if len(x.successors) != 2 || x.successors[1].job.Vertices[0].Parallelism != 2 || x.trials[1] {
 			t.Fatalf("%d successors", len(x.successors))
 		}
-		if o := x.operation(g, "t"); !o.GetDone() || !strings.Contains(o.GetFailure().GetMessage(), "the job goes on as it was: slots: needs 4, has 2") {
+		if o := x.operation(g, "t"); !o.GetDone() || !strings.Contains(o.GetFailure().GetMessage(), "the job continues unchanged: slots: needs 4, has 2") {
 			t.Errorf("operation %v", o)
 		}
 		if x.result(g.ID, 0).GetDone() {

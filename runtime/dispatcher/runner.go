@@ -162,7 +162,7 @@ func (d *Dispatcher) follow(r *jobManagerRunner) {
 func (d *Dispatcher) masterEnded(r *jobManagerRunner, final *scheduler.ArchivedJob, err error) {
 	switch {
 	case err != nil && core.KindOf(err) == core.Fenced:
-		d.log.Warn("job goes on under another JobManager", logJob, r.job.ID, "error", err) // Close lets go of it
+		d.log.Warn("job continues under another JobManager", logJob, r.job.ID, "error", err) // Close lets go of it
 	case err != nil && core.KindOf(err) == core.Internal && (r.broke.IsZero() || d.now().Sub(r.broke) > time.Hour):
 		d.replace(r, err)
 	case err != nil: // no reason to take the state of the job from the user

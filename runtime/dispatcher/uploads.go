@@ -56,7 +56,7 @@ func (d *Dispatcher) KeepUpload(ctx context.Context, id string, program core.Blo
 	case <-u.stored:
 		return u.err
 	case <-d.closing:
-		return core.E(op, core.Unavailable, id, errors.New("this JobManager leads no more: upload it again"))
+		return core.E(op, core.Unavailable, id, errors.New("this JobManager lost leadership: upload it again"))
 	case <-ctx.Done():
 		return rpc.ContextError(ctx, op, id)
 	}

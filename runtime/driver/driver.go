@@ -44,7 +44,7 @@ func (Standalone) Watch(func(core.ResourceID, error)) {}
 
 // StartWorker refuses.
 func (Standalone) StartWorker(_ context.Context, id core.ResourceID) error {
-	return core.E("start TaskManager", core.Invalid, string(id), errors.New("a standalone cluster starts none by itself"))
+	return core.E("start TaskManager", core.Invalid, string(id), errors.New("a standalone cluster does not start TaskManagers"))
 }
 
 // StopWorker does nothing: the TaskManager belongs to who started it.

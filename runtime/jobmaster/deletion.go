@@ -64,7 +64,7 @@ func (c *checkpoints) ended(status core.JobStatus, then func()) {
 	var effects []checkpoint.Effect
 	suspended := c.m.suspended(status)
 	if suspended {
-		effects = c.core.Halt(time.Now(), errors.New("the job goes on elsewhere"))
+		effects = c.core.Halt(time.Now(), errors.New("another JobMaster continues the job"))
 	} else {
 		if status != core.JobFinished && c.m.exec.StartFailed() {
 			c.restoreFailed()

@@ -408,7 +408,7 @@ func (m *JobMaster) leave(tms []*taskManager, status string, over bool) {
 			return err
 		}, func(err error) {
 			if err != nil {
-				m.log.Warn("TaskManager did not hear of the end of the job; it notices by its heartbeats", keyTM, tm.id, keyCause, err)
+				m.log.Warn("TaskManager was not notified of the end of the job; it notices by its heartbeats", keyTM, tm.id, keyCause, err)
 			}
 			tm.gone = true
 			if open--; open == 0 {

@@ -40,7 +40,7 @@ func (g *gateway) RegisterTaskManager(ctx context.Context, in *pb.RegisterTaskMa
 		address := rpc.Address{Server: in.GetRpcAddress(), Endpoint: in.GetEndpoint()}
 		tm := m.tms[id]
 		if tm != nil && tm.address != address {
-			m.dropTaskManager(id, core.Unavailable, fmt.Errorf("it registered anew from %s", address.Server))
+			m.dropTaskManager(id, core.Unavailable, fmt.Errorf("it registered again from %s", address.Server))
 			tm = nil
 		}
 		if tm == nil {

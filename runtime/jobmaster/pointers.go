@@ -143,7 +143,7 @@ func (m *JobMaster) Recorded() {
 // retire ends this JobMaster, and not its job: another JobManager leads, or nobody knows what is stored. Nothing of it acts any more,
 // and Wait returns the cause. What it was about to delete was forgotten before, or never counted: that is its own.
 func (m *JobMaster) retire(cause error) {
-	m.log.Warn("the JobMaster acts no more; whoever leads goes on with its job", keyCause, cause)
+	m.log.Warn("the JobMaster is fenced; the next leader recovers its job", keyCause, cause)
 	m.fault = cause
 	m.monitor.Stop()
 	m.rm.stop()
@@ -203,7 +203,7 @@ func (c *checkpoints) readKept(ctx context.Context, stored *pb.CheckpointPointer
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read checkpoint %d, which the job goes on from: %w", p.GetCheckpoint(), err)
+			return nil, fmt.Errorf("read checkpoint %d, which the job resumes from: %w", p.GetCheckpoint(), err)
 		}
 		done.Full, done.Sources = meta.GetFull(), meta.GetCoordinators()
 		kept = append(kept, keptCheckpoint{done, meta.CheckpointMetadata})

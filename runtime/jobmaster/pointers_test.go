@@ -214,7 +214,7 @@ func TestFencedJobMasterActsNoMore(t *testing.T) {
 		x.write = true
 		m := c.newJob(configure, "source*1", "sink*1")
 		time.Sleep(15 * time.Second)
-		j.fail(core.E("commit", core.Fenced, "", errors.New("another JobManager leads")))
+		j.fail(core.E("commit", core.Fenced, "", errors.New("the leader changed")))
 		time.Sleep(time.Minute)
 		x.wantTold("trigger 1", "completed 1", "trigger 2")
 		if _, err := m.Wait(t.Context()); core.KindOf(err) != core.Fenced {
@@ -290,7 +290,7 @@ func TestJobComesBackFromItsPointers(t *testing.T) {
 		x.write = true
 		first := c.newJob(configure, "source*1", "sink*1")
 		time.Sleep(25 * time.Second)
-		j.fail(core.E("commit", core.Fenced, "", errors.New("another JobManager leads")))
+		j.fail(core.E("commit", core.Fenced, "", errors.New("the leader changed")))
 		time.Sleep(10 * time.Second) // a checkpoint is written, and never counts
 		_ = first.Close()
 		c.kill(a)

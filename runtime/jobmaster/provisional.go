@@ -27,12 +27,12 @@ func (c *checkpoints) taskOf(id core.ExecutionAttemptID) checkpoint.Task {
 // goBack starts all tasks anew from what is the latest checkpoint now. The splits of sources are those that it has: readers that start
 // anew from it have the others in their state.
 func (c *checkpoints) goBack(e checkpoint.GoBack) {
-	c.m.log.Warn("the job goes back to an earlier checkpoint", keyCheckpoint, c.latest(), keyCause, e.Cause)
+	c.m.log.Warn("the job rolls back to an earlier checkpoint", keyCheckpoint, c.latest(), keyCause, e.Cause)
 	for _, s := range c.m.sources {
 		s.splits.clear()
 	}
 	if err := c.m.restoreSources(&pb.CheckpointMetadata{Checkpoint: c.latest(), Coordinators: e.Sources}); err != nil {
-		c.m.apply(c.m.exec.Fail(time.Now(), c.m.failure(core.E("go back to an earlier checkpoint", core.Invalid, c.m.cfg.Job.ID.String(), err))))
+		c.m.apply(c.m.exec.Fail(time.Now(), c.m.failure(core.E("roll back to an earlier checkpoint", core.Invalid, c.m.cfg.Job.ID.String(), err))))
 		return
 	}
 	c.m.apply(c.m.exec.GoBack(time.Now(), c.m.failure(core.E("run job", core.Unavailable, c.m.cfg.Job.ID.String(), e.Cause))))
@@ -47,7 +47,7 @@ func checkProvisional(job *graph.JobGraph, s checkpoint.Settings) error {
 		for _, op := range job.Vertices[i].Operators {
 			if op.Provisional {
 				return core.E("set up checkpoints", core.Invalid, job.ID.String(), fmt.Errorf(
-					"source %q reads what may be taken back, and without checkpoints nothing is ever final: set execution.checkpointing.interval", op.Name))
+					"source %q reads from a job that may roll back, and without checkpoints nothing is ever final: set execution.checkpointing.interval", op.Name))
 			}
 		}
 	}

@@ -151,7 +151,7 @@ func TestProvisionalSourceNeedsCheckpoints(t *testing.T) {
 		job := testJob("source*1")
 		job.Vertices[0].Operators[0].Provisional = true
 		_, err := New(Config{Job: job, Service: c.net, Log: slog.New(slog.DiscardHandler)})
-		if core.KindOf(err) != core.Invalid || !strings.Contains(err.Error(), `source "source" reads what may be taken back`) {
+		if core.KindOf(err) != core.Invalid || !strings.Contains(err.Error(), `source "source" reads from a job that may roll back`) {
 			t.Errorf("%v", err)
 		}
 	})

@@ -255,5 +255,5 @@ func (c *checkpoints) startWaits(cause error) {
 	if c.waits == "" {
 		c.m.log.Warn("the job waits for the storage of its checkpoints", "folder", c.folder, keyCause, cause)
 	}
-	c.waits = fmt.Sprintf("the storage of its checkpoints, to go on from the latest: %v", cause)
+	c.waits = fmt.Sprintf("the storage of its checkpoints, to restore the latest: %v", cause)
 }

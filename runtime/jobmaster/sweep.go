@@ -49,7 +49,7 @@ func (c *checkpoints) sharedFiles(ctx context.Context, kept []int64) ([]string, 
 			return nil, err
 		}
 		if complete {
-			return nil, core.E("look through shared files", core.Conflict, e.Name, errors.New("it is a checkpoint of somebody else"))
+			return nil, core.E("look through shared files", core.Conflict, e.Name, errors.New("it is a checkpoint of another job"))
 		}
 	}
 	shared, err := folder.Sub(storage.SharedDir)

@@ -116,7 +116,7 @@ func (m *JobMaster) admit(in *pb.RegisterTaskManagerRequest) error {
 		return nil
 	}
 	if m.taking == nil {
-		return refuse("the job has started anew meanwhile")
+		return refuse("the job has restarted meanwhile")
 	}
 	before := core.GraphID{} // the newest run of those who came before
 	for _, r := range m.taking.reports {
@@ -125,10 +125,10 @@ func (m *JobMaster) admit(in *pb.RegisterTaskManagerRequest) error {
 		}
 	}
 	if g := newestRun(in); len(m.taking.reports) > 0 && bytes.Compare(g[:], before[:]) <= 0 {
-		return refuse("the job has started anew since")
+		return refuse("the job has restarted since")
 	}
 	for _, tm := range slices.Sorted(maps.Keys(m.taking.reports)) {
-		m.dropTaskManager(tm, core.Unavailable, errors.New("the job has started anew since it was given its tasks"))
+		m.dropTaskManager(tm, core.Unavailable, errors.New("the job has restarted since it was given its tasks"))
 	}
 	m.secret = in.GetDataSecret()
 	return nil

@@ -201,7 +201,7 @@ func (n *Network) adopt(p *peer, c *conn) error {
 	n.wg.Go(c.run)
 	n.mu.Unlock()
 	if old != nil {
-		old.fail(errors.New("the peer connected anew"))
+		old.fail(errors.New("the peer reconnected"))
 	}
 	return nil
 }

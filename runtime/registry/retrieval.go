@@ -172,9 +172,9 @@ func (r *Retrieval) decide() {
 		return
 	}
 	if best != nil {
-		r.log.Info("a JobManager leads", "member", best.GetMember(), "rpc", best.GetRpcAddress(), "epoch", best.GetEpoch())
+		r.log.Info("found the leader", "member", best.GetMember(), "rpc", best.GetRpcAddress(), "epoch", best.GetEpoch())
 	} else {
-		r.log.Warn("no JobManager is known to lead", "asked", len(r.sources))
+		r.log.Warn("no leader is known", "asked", len(r.sources))
 	}
 	r.leader = best
 	close(r.changed)

@@ -150,7 +150,7 @@ func (s *Server) RequestMembers(ctx context.Context, _ *pb.RequestMembersRequest
 // ChangeMembers implements rpc.RegistryGateway.
 func (s *Server) ChangeMembers(ctx context.Context, in *pb.ChangeMembersRequest) (*pb.ChangeMembersResponse, error) {
 	if s.Group == nil {
-		return nil, core.E("change members", core.Invalid, "", errors.New("this registry is in the memory of one process, nobody can join it"))
+		return nil, core.E("change members", core.Invalid, "", errors.New("this registry is in the memory of one process and cannot be joined"))
 	}
 	if err := s.Group.ChangeMembers(ctx, in); err != nil {
 		return nil, err

@@ -173,7 +173,7 @@ func (r *frameReader) fsm() (*FSM, error) {
 	}
 	switch _, err := r.from.ReadByte(); {
 	case err == nil:
-		return nil, errors.New("it goes on behind its end")
+		return nil, errors.New("unexpected data after its end")
 	case !errors.Is(err, io.EOF):
 		return nil, err
 	}

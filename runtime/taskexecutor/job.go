@@ -265,7 +265,7 @@ func (t *TaskExecutor) failSlot(j *job, alloc core.AllocationID, cause error) {
 		return master.FailSlot(ctx, in)
 	}, func(_ *pb.FailSlotResponse, err error) {
 		if err != nil {
-			t.log.Warn("the job master did not hear of a lost slot; the next heartbeat tells it", keyJob, j.id, keyAlloc, alloc, keyCause, err)
+			t.log.Warn("the job master was not notified of a lost slot; the next heartbeat reports it", keyJob, j.id, keyAlloc, alloc, keyCause, err)
 		}
 	})
 }

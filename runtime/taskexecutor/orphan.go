@@ -29,7 +29,7 @@ func (t *TaskExecutor) jobMasterLost(j *job, cause string) {
 		t.jobMasterGone(j, cause)
 		return
 	}
-	t.log.Warn("the job master was lost; tasks go on while a new one is looked for", keyJob, j.id, keyCause, cause)
+	t.log.Warn("the job master was lost; tasks keep running until a new one is found", keyJob, j.id, keyCause, cause)
 	t.orphan(j)
 	t.seek(j, rpc.Address{})
 }
@@ -113,7 +113,7 @@ func (t *TaskExecutor) leader(ctx context.Context, asked rpc.Address, pause time
 		at, _ = t.cfg.Leader()
 	}
 	if at.Server == "" {
-		return rpc.Address{}, core.E("look for the leader", core.Unavailable, string(t.cfg.Resource), errors.New("no JobManager is known to lead"))
+		return rpc.Address{}, core.E("look for the leader", core.Unavailable, string(t.cfg.Resource), errors.New("no leader is known"))
 	}
 	return at, nil
 }
@@ -165,12 +165,12 @@ func (t *TaskExecutor) watchLeader(known rpc.Address) {
 					t.orphan(j)
 					t.seek(j, rpc.Address{})
 				} else {
-					t.jobMasterLost(j, "another JobManager leads")
+					t.jobMasterLost(j, "the leader changed")
 				}
 			}
 		}
 		if t.rmAstray() {
-			t.rmSearch("another JobManager leads")
+			t.rmSearch("the leader changed")
 		}
 		t.watchLeader(at)
 	})

@@ -244,7 +244,7 @@ func TestOrphansEndWhenNobodyWantsThem(t *testing.T) {
 			}
 		})
 	})
-	t.Run("nobody leads", func(t *testing.T) {
+	t.Run("no leader is elected", func(t *testing.T) {
 		orphanBubble(t, func(t *testing.T, b *orphanBed) {
 			b.deploy(b.slot(0), 0, 0)
 			b.leader.leads(rpc.Address{})

@@ -287,7 +287,7 @@ func (t *TaskExecutor) notifyFree(s slots.TableSlot) {
 		return struct{}{}, err
 	}, func(_ struct{}, err error) {
 		if err != nil {
-			t.log.Warn("the resource manager did not hear of a free slot; the next heartbeat tells it", keySlot, s.Number, keyCause, err)
+			t.log.Warn("the resource manager was not notified of a free slot; the next heartbeat reports it", keySlot, s.Number, keyCause, err)
 		}
 	})
 }

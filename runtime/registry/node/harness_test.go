@@ -377,7 +377,7 @@ func (g *group) leader(apart ...string) *Node {
 	for _, n := range g.nodes {
 		g.t.Logf("%s: %s", n.cfg.ID, n.Problem())
 	}
-	g.t.Fatal("nobody leads")
+	g.t.Fatal("no leader is elected")
 	return nil
 }
 

@@ -27,7 +27,7 @@ const (
 	leadMost  = 30 * time.Second
 )
 
-var errLost = errors.New("another JobManager may lead now")
+var errLost = errors.New("another JobManager may be the leader now")
 
 // lead is the one goroutine on which this member begins and ends to lead (L-6).
 func (n *Node) lead() {
@@ -74,8 +74,8 @@ func (n *Node) lead() {
 		}
 		failures++
 		wait := retry.Delay(leadPause, leadMost, failures-1)
-		n.cfg.Log.Error("this JobManager was elected and cannot lead", "err", err, "again", wait)
-		n.explain(fmt.Sprintf("JobManager %s was elected and cannot lead: %v", n.cfg.ID, err))
+		n.cfg.Log.Error("this JobManager was elected but cannot act as leader", "err", err, "again", wait)
+		n.explain(fmt.Sprintf("JobManager %s was elected but cannot act as leader: %v", n.cfg.ID, err))
 		elected = n.standBack(wait)
 	}
 }
@@ -110,7 +110,7 @@ func (n *Node) standBack(wait time.Duration) bool {
 // transfer asks Raft for another leader. There may be nobody who could be it.
 func (n *Node) transfer(ctx context.Context) {
 	if err := n.wait(ctx, func() raft.Future { return n.raft.Load().LeadershipTransfer() }); err != nil {
-		n.cfg.Log.Warn("no other JobManager can lead for the moment", "err", err)
+		n.cfg.Log.Warn("no other JobManager can take over leadership for the moment", "err", err)
 	}
 }
 
@@ -131,7 +131,7 @@ func (n *Node) serve(ctx context.Context) error {
 	if ctx.Err() != nil || r.State() != raft.Leader || r.CurrentTerm() != term {
 		return errLost
 	}
-	n.cfg.Log.Info("this JobManager leads", "member", n.cfg.ID, "epoch", leader.GetEpoch(), "term", term)
+	n.cfg.Log.Info("this JobManager is the leader", "member", n.cfg.ID, "epoch", leader.GetEpoch(), "term", term)
 	n.setSession(session{term, leader})
 	n.explain("")
 	if n.cfg.Contender == nil {
@@ -147,7 +147,7 @@ func (n *Node) serve(ctx context.Context) error {
 	if cause == nil {
 		cause = err
 	}
-	n.cfg.Log.Info("this JobManager leads no more", "member", n.cfg.ID, "epoch", leader.GetEpoch(), "cause", cause)
+	n.cfg.Log.Info("this JobManager lost leadership", "member", n.cfg.ID, "epoch", leader.GetEpoch(), "cause", cause)
 	if n.cfg.Contender != nil {
 		n.cfg.Contender.StepDown(cause)
 	}
@@ -202,7 +202,7 @@ func (n *Node) Resign(ctx context.Context, to string) error {
 		if r.State() != raft.Leader {
 			return nil
 		}
-		return core.E("resign", core.Conflict, n.cfg.ID, fmt.Errorf("no other JobManager can lead: %w", err))
+		return core.E("resign", core.Conflict, n.cfg.ID, fmt.Errorf("no other JobManager can take over leadership: %w", err))
 	}
 	for {
 		n.mu.Lock()
@@ -226,7 +226,7 @@ func (n *Node) cannotReadSnapshots(cause error) {
 	if r == nil || n.ctx.Err() != nil || !n.repairing.CompareAndSwap(false, true) {
 		return
 	}
-	n.cfg.Log.Error("the snapshots of the registry cannot be read: this JobManager does not lead with them, and writes a new one", "dir", n.cfg.Dir, "err", cause)
+	n.cfg.Log.Error("the snapshots of the registry cannot be read: this JobManager writes a new one before it acts as leader", "dir", n.cfg.Dir, "err", cause)
 	n.wg.Go(func() { // ends with its calls, which end with Raft
 		defer n.repairing.Store(false)
 		if r.State() == raft.Leader {

@@ -105,7 +105,7 @@ func (n *Node) change(ctx context.Context, in *pb.ChangeMembersRequest) error {
 		return core.E("change members", core.Conflict, n.cfg.ID, errors.New("this JobManager has no port for other members: start it with high-availability.type raft"))
 	}
 	if !n.changing.TryLock() {
-		return core.E("change members", core.Conflict, n.cfg.ID, errors.New("another change of members is under way"))
+		return core.E("change members", core.Conflict, n.cfg.ID, errors.New("another membership change is in progress"))
 	}
 	defer n.changing.Unlock()
 	switch c := in.GetChange().(type) {
@@ -234,7 +234,7 @@ func (n *Node) couldGoOn(ctx context.Context, s raft.Server) error {
 	case voters == 0:
 		return core.E("remove member", core.Conflict, id, errors.New("it is the last one"))
 	case reached <= voters/2:
-		return core.E("remove member", core.Conflict, id, fmt.Errorf("of the %d that would be left, %s do not answer: no majority could go on; remove or replace those first", voters, strings.Join(missing, ", ")))
+		return core.E("remove member", core.Conflict, id, fmt.Errorf("of the %d that would be left, %s do not answer: there would be no quorum; remove or replace those first", voters, strings.Join(missing, ", ")))
 	}
 	return nil
 }
@@ -245,7 +245,7 @@ func (n *Node) replace(ctx context.Context, id, address string) error {
 		return n.add(ctx, id, address) // a replacement that was cut short
 	}
 	if old.ID == n.server {
-		return core.E("replace member", core.Conflict, id, errors.New("it leads, and so has its disk"))
+		return core.E("replace member", core.Conflict, id, errors.New("it is the leader, so it has not lost its disk"))
 	}
 	if address == "" {
 		address = string(old.Address)

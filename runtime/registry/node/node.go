@@ -362,7 +362,7 @@ func (n *Node) fail(cause error) {
 		return
 	}
 	n.failure = cause
-	n.cfg.Log.Error("this JobManager cannot go on as a member of the registry", "err", cause)
+	n.cfg.Log.Error("this JobManager cannot continue as a member of the registry", "err", cause)
 	close(n.failed)
 	n.stop(cause)
 	n.wake()

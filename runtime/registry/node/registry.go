@@ -156,14 +156,14 @@ func (n *Node) forward(ctx context.Context, call func(context.Context, rpc.Regis
 
 func (n *Node) forwardFor(ctx context.Context, timeout time.Duration, call func(context.Context, rpc.RegistryGateway) error) error {
 	if n.cfg.Service == nil {
-		return unavailable("ask the leader", errors.New("this JobManager does not lead, and reaches no other"))
+		return unavailable("ask the leader", errors.New("this JobManager is not the leader, and reaches no other"))
 	}
 	_, server := n.raft.Load().LeaderWithID()
 	if server == "" {
-		return unavailable("ask the leader", errors.New("nobody leads"))
+		return unavailable("ask the leader", errors.New("no leader is elected"))
 	}
 	if server == n.server {
-		return unavailable("ask the leader", errors.New("this JobManager is about to lead"))
+		return unavailable("ask the leader", errors.New("this JobManager is becoming the leader"))
 	}
 	address := n.rpcAddress(server)
 	if address == "" {
@@ -382,7 +382,7 @@ type onlyLeader struct {
 
 func (o *onlyLeader) leading(op string) error {
 	if !o.node.isLeader() {
-		return unavailable(op, fmt.Errorf("JobManager %s does not lead", o.node.cfg.ID))
+		return unavailable(op, fmt.Errorf("JobManager %s is not the leader", o.node.cfg.ID))
 	}
 	return nil
 }

@@ -140,7 +140,7 @@ func (s *store) verify() (err error) {
 
 // errDamaged says what helps.
 func errDamaged(path string, alone bool, cause error) *core.Error {
-	help := "remove the directory and let this JobManager join anew (flink-go registry replace)"
+	help := "remove the directory and let this JobManager rejoin (flink-go registry replace)"
 	if alone {
 		help = "no other JobManager has it: move the directory away, and start each job from its last checkpoint (flink-go run -s DIR/JOB/chk-N)"
 	}

@@ -31,7 +31,7 @@ func (t *terms) SetUint64(key []byte, value uint64) error {
 		t.refused = err
 		return err
 	}
-	t.node.cfg.Log.Error("the registry's disk does not take writes; this JobManager stands still until it does", "dir", t.node.cfg.Dir, "err", err)
+	t.node.cfg.Log.Error("the registry's disk does not take writes; this JobManager stalls until it does", "dir", t.node.cfg.Dir, "err", err)
 	if over := t.node.over.Load(); over != nil { // Raft says that it leads no more only when the term is written
 		(*over)(core.E("lead", core.Fenced, t.node.cfg.ID, errLost))
 	}
