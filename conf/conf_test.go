@@ -107,23 +107,27 @@ func strategy(c *Config) string { return RestartStrategyType.Get(c) }
 
 // TestB12_Files: what is no configuration file says so; BOM and CRLF are taken.
 func TestB12_Files(t *testing.T) {
-	anchors := "a: &a [x,x,x]\nb: &b [*a,*a]\nc: [*b,*b]\n" // B-18
+	anchors := "k0: &k0 {a: x, b: x}\n"
+	for i := range 25 {
+		anchors += fmt.Sprintf("k%d: &k%[1]d {a: *k%d, b: *k%[2]d}\n", i+1, i)
+	}
 	for name, c := range map[string]struct{ file, content, want string }{
-		"binary":          {"flink-conf.yaml", "a: b\x00c", "expected a text, this is binary"},
-		"not UTF-8":       {"flink-conf.yaml", "a: \xff\xfb", "expected UTF-8"},
-		"UTF-16":          {"flink-conf.yaml", "\xff\xfea\x00", "this is UTF-16"},
-		"too large":       {"flink-conf.yaml", strings.Repeat("#", maxFileSize+1), "larger than 1 mb"},
-		"nested in flat":  {"flink-conf.yaml", "rest:\n  port: 1\n", "flink-conf.yaml:2: nested keys below rest"},
-		"no value":        {"flink-conf.yaml", "just text\n", `flink-conf.yaml:1: got "just text", expected key: value`},
-		"twice":           {"flink-conf.yaml", "a.b: 1\n#\na.b: 2\n", "flink-conf.yaml:3: a.b: got \"2\", expected it once only: it is in line 1 too"}, // B-15
-		"twice nested":    {"config.yaml", "rest:\n  port: 1\nrest.port: 2\n", "config.yaml:3: rest.port: got \"2\", expected it once only: it is in line 2 too"},
-		"not YAML":        {"config.yaml", "a: [1\n", "not YAML"},
-		"tabs":            {"config.yaml", "rest:\n\tport: 1\n", "config.yaml:2: not YAML"},
-		"anchors":         {"config.yaml", anchors, "config.yaml:1: anchors and aliases are not taken"},
-		"two documents":   {"config.yaml", "a.b: 1\n---\nc.d: 2\n", "expected one YAML document"},
-		"list at the top": {"config.yaml", "- a\n", "expected keys with values at the top"},
-		"deep":            {"config.yaml", strings.Repeat("{a: ", 100) + "1" + strings.Repeat("}", 100), "nested deeper than 32 levels"},
-		"list of maps":    {"config.yaml", "io.tmp.dirs:\n- a: b\n", "expected a list of plain values below io.tmp.dirs"},
+		"binary":           {"flink-conf.yaml", "a: b\x00c", "expected a text, this is binary"},
+		"not UTF-8":        {"flink-conf.yaml", "a: \xff\xfb", "expected UTF-8"},
+		"not UTF-8 nested": {"config.yaml", "a: \xff\xfb", "config.yaml:1: expected UTF-8"},
+		"too large":        {"flink-conf.yaml", strings.Repeat("#", maxFileSize+1), "larger than 1 mb"},
+		"nested in flat":   {"flink-conf.yaml", "rest:\n  port: 1\n", "flink-conf.yaml:2: nested keys below rest"},
+		"no value":         {"flink-conf.yaml", "just text\n", `flink-conf.yaml:1: got "just text", expected key: value`},
+		"twice nested":     {"config.yaml", "rest:\n  port: 1\nrest.port: 2\n", "config.yaml:3: rest.port: got \"2\", expected it once only: it is in line 2 too"},
+		"not YAML":         {"config.yaml", "a: [1\n", "not YAML"},
+		"tabs":             {"config.yaml", "rest:\n\tport: 1\n", "config.yaml:2: not YAML"},
+		"anchors":          {"config.yaml", anchors, "with aliases expanded"},
+		"cycle":            {"config.yaml", "a: &a {b: *a}\n", "nested deeper than 32 levels"},
+		"merge cycle":      {"config.yaml", "a: &a {<<: [*a, *a]}\n", "nested deeper than 32 levels"},
+		"two documents":    {"config.yaml", "a.b: 1\n---\nc.d: 2\n", "expected one YAML document"},
+		"list at the top":  {"config.yaml", "- a\n", "expected keys with values at the top"},
+		"deep":             {"config.yaml", strings.Repeat("{a: ", 100) + "1" + strings.Repeat("}", 100), "nested deeper than 32 levels"},
+		"list of maps":     {"config.yaml", "io.tmp.dirs:\n- a: b\n", "expected a list of plain values below io.tmp.dirs"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Load(dirWith(t, c.file, c.content), nil, nil)
@@ -133,12 +137,21 @@ func TestB12_Files(t *testing.T) {
 		})
 	}
 	for name, c := range map[string]struct{ file, content string }{
-		"BOM and CRLF":    {"flink-conf.yaml", "\xef\xbb\xbfrest.port: 7\r\n# comment\r\n"},
-		"nested":          {"config.yaml", "rest:\n  port: 7 # comment\n"},
-		"mixed":           {"config.yaml", "rest.port: '7'\njobmanager: {rpc: {address: jm}}\nweb.tmpdir: ~\n"},
-		"end of comment":  {"flink-conf.yaml", "rest.port: 7#8081\nweb.tmpdir:\n"},
-		"spaces":          {"flink-conf.yaml", "  rest.port:   7  "},
-		"nested BOM CRLF": {"config.yaml", "\xef\xbb\xbfrest:\r\n  port: 7\r\n"},
+		"BOM and CRLF":     {"flink-conf.yaml", "\xef\xbb\xbfrest.port: 7\r\n# comment\r\n"},
+		"nested":           {"config.yaml", "rest:\n  port: 7 # comment\n"},
+		"mixed":            {"config.yaml", "rest.port: '7'\njobmanager: {rpc: {address: jm}}\nweb.tmpdir: ~\n"},
+		"end of comment":   {"flink-conf.yaml", "rest.port: 7#8081\nweb.tmpdir:\n"},
+		"document marks":   {"flink-conf.yaml", "%YAML 1.2\n---\nrest.port: 7\n...\n"},
+		"empty document":   {"config.yaml", "---\nrest.port: 7\n---\n"},
+		"last wins":        {"flink-conf.yaml", "rest.port: x\nrest.port: 7\n"},
+		"quotes and tab":   {"flink-conf.yaml", "rest.port:\t\"7\"\r"},
+		"UTF-16":           {"config.yaml", "\xff\xfe" + strings.Join(strings.Split("rest.port: 7\n", ""), "\x00") + "\x00"},
+		"Latin-1 comment":  {"config.yaml", "# f\xfcr alle\nrest.port: 7\n"},
+		"alias":            {"config.yaml", "jobmanager.rpc.port: &p 7\nrest.port: *p\n"},
+		"merge":            {"config.yaml", "x: &x {port: 7}\ny: &y {port: 8}\nrest: {<<: [*x, *y]}\n"},
+		"overridden merge": {"config.yaml", "x: &x {port: 8}\nrest: {<<: *x, port: 7}\n"},
+		"spaces":           {"flink-conf.yaml", "  rest.port:   7  "},
+		"nested BOM CRLF":  {"config.yaml", "\xef\xbb\xbfrest:\r\n  port: 7\r\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c := load(t, dirWith(t, c.file, c.content), nil); RestPort.Get(c) != 7 {
@@ -370,7 +383,7 @@ func TestEnvironmentOfFlink(t *testing.T) {
 }
 
 func TestShipped(t *testing.T) {
-	values, faults := parseFlat("flink-conf.yaml", Shipped())
+	values, _, faults := parseFlat("flink-conf.yaml", Shipped())
 	if len(values) > 0 || len(faults) > 0 {
 		t.Errorf("the shipped file sets %v, %v", values, faults)
 	}
@@ -384,7 +397,7 @@ func TestShipped(t *testing.T) {
 			continue
 		}
 		keys++
-		values, faults := parseFlat("x", text)
+		values, _, faults := parseFlat("x", text)
 		if len(faults) > 0 || len(values) != 1 {
 			t.Errorf("%s: %v", text, faults)
 			continue
@@ -432,7 +445,7 @@ func TestTable(t *testing.T) {
 					t.Errorf("%s falls back to itself", o)
 				}
 			}
-			if _, ok := table.findKnown(d.key()); ok && !strings.HasPrefix(d.key(), "env.") && !strings.HasPrefix(d.key(), "pekko.") && !strings.HasPrefix(d.key(), "blob.") {
+			if _, ok := table.known[d.key()]; ok {
 				t.Errorf("%s is both in force and without effect", d.key())
 			}
 		}

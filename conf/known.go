@@ -116,7 +116,7 @@ warn   text     metrics.scope.task
 warn   text     metrics.scope.operator
 warn   bool     metrics.system-resource
 warn   text     metrics.job.status.enable
-silent text     metrics.internal.query-service.port
+warn   text     metrics.internal.query-service.port
 warn   text     security.ssl.internal.keystore-password
 warn   text     security.ssl.internal.key-password
 warn   text     security.ssl.internal.truststore-password
@@ -167,10 +167,12 @@ silent text     env.java.opts.taskmanager
 warn   text     nettyconnector.message.delimiter
 silent text     state.backend.rocksdb.*
 silent text     state.backend.forst.*
-silent text     fs.*
-silent text     s3.*
+warn   text     fs.*
+warn   text     s3.*
+warn   text     presto.s3.*
+warn   text     gs.*
 silent text     yarn.*
-silent text     containerized.*
+warn   text     containerized.*
 silent text     env.*
 silent text     table.*
 silent text     sql-gateway.*

@@ -82,7 +82,7 @@ func (c *Config) BadWorkingDir(err error) error {
 // Anchored are the settings that are relative paths, made absolute: for processes that run in another directory than this one.
 func (c *Config) Anchored() (map[string]string, error) {
 	anchored := map[string]string{}
-	for _, o := range []Option[string]{EnvLogDir, ProcessWorkingDir, RaftDir, BlobStorageDirectory, WebUploadDir, WebTmpDir, WebLogPath, TaskManagerLogPath,
+	for _, o := range []Option[string]{EnvLogDir, EnvHadoopConfDir, ProcessWorkingDir, RaftDir, BlobStorageDirectory, WebUploadDir, WebTmpDir, WebLogPath, TaskManagerLogPath,
 		RestAuthTokenFile, SSLInternalKeystore, SSLInternalTruststore, SSLRestKeystore, SSLRestTruststore} {
 		text, set := o.Lookup(c)
 		if !set || text == "" || filepath.IsAbs(text) {

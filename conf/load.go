@@ -93,16 +93,21 @@ func (c *Config) With(settings map[string]string, origin string) (*Config, error
 	return resolve(append(slices.Clone(c.layers), l), nil, nil)
 }
 
-// resolve brings the layers together: older names become current ones, every value is checked, the last layer wins.
+// resolve brings the layers together: older names become current ones, the last layer wins, and only the
+// values that win are checked, so a flag can override a bad value in the file.
 func resolve(layers []layer, warnings []string, faults []Fault) (*Config, error) {
 	t := newTable()
 	c := &Config{layers: layers, values: map[string]Value{}, parsed: map[string]any{}, warnings: warnings}
 	// Keys hold dots, so viper gets a delimiter that no key can contain. It folds case; no two keys differ by case
 	// alone (TestKeysDifferByMoreThanCase), and the Value keeps the key as it is written.
 	v := viper.NewWithOptions(viper.KeyDelimiter("\x00"))
+	earlier := func(key string) Value {
+		val, _ := v.Get(key).(Value)
+		return val
+	}
 	for _, l := range layers {
-		current, w, f := t.current(l.values)
-		c.warnings, faults = append(c.warnings, w...), append(faults, f...)
+		current, w := t.current(l.values, earlier)
+		c.warnings = append(c.warnings, w...)
 		if l.override {
 			for k, val := range current {
 				v.Set(k, val)
@@ -123,15 +128,14 @@ func resolve(layers []layer, warnings []string, faults []Fault) (*Config, error)
 			continue
 		}
 		c.values[val.Key] = val
-		if d, ok := t.inForce[val.Key]; ok {
-			// A value that does not parse is among the faults already.
-			if p, err := d.parse(val.Text); err == nil {
-				c.parsed[val.Key] = p
-			}
+		parsed, f := t.check(val)
+		if faults = append(faults, f...); parsed != nil {
+			c.parsed[val.Key] = parsed
 		}
 	}
-	if v, ok := c.values[StateBackendType.Key]; ok && strings.EqualFold(v.Text, "rocksdb") {
-		c.warnings = append(c.warnings, fmt.Sprintf("%s: %s: there is no rocksdb here, pebble is used: it keeps state on local disk just so", v.Origin, v.Key))
+	if v := c.values[StateBackendType.Key]; StateBackendType.Get(c) == "pebble" && !strings.EqualFold(v.Text, "pebble") {
+		c.warnings = append(c.warnings, fmt.Sprintf("%s: %s: %s is not available, pebble is used: it also keeps state on local disk",
+			v.Origin, v.Key, v.Text))
 	}
 	if len(faults) == 0 {
 		faults = c.contradictions()

@@ -2,7 +2,6 @@ package conf
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -81,7 +80,8 @@ func (o Option[T]) parse(text string) (any, error) { return o.Type.Parse(text) }
 // secretParts mark a key whose value is never shown (SEC-18); the first eleven are Flink's.
 func secretParts() []string {
 	return []string{"password", "secret", "fs.azure.account.key", "apikey", "api-key", "auth-params", "service-key",
-		"token", "basic-auth", "jaas.config", "http-headers", "credential", "private", "keytab", "exporter.headers"}
+		"token", "basic-auth", "jaas.config", "http-headers", "credential", "private", "keytab", "exporter.headers",
+		"access-key", "access.key", "access_key"}
 }
 
 // Masked is what is shown instead of a secret value.
@@ -129,15 +129,6 @@ func (p Ports) String() string {
 		if r.To != r.From {
 			parts[i] = fmt.Sprintf("%d-%d", r.From, r.To)
 		}
-	}
-	return strings.Join(parts, ",")
-}
-
-// sortedPairs is the text form of a map: "k1:v1,k2:v2".
-func sortedPairs(m map[string]string) string {
-	var parts []string
-	for _, k := range slices.Sorted(maps.Keys(m)) {
-		parts = append(parts, k+":"+m[k])
 	}
 	return strings.Join(parts, ",")
 }

@@ -20,17 +20,18 @@ var (
 	TaskManagerHost                = Option[string]{Key: "taskmanager.host", Type: text(), Optional: true, Doc: "Advertised address. Unset: the bound one or, with 0.0.0.0, the one that reaches the JobManagers"}
 	TaskManagerBindHost            = Option[string]{Key: "taskmanager.bind-host", Type: text(), Default: "localhost", Doc: "Interface to listen on"}
 	TaskManagerRPCPort             = Option[Ports]{Key: "taskmanager.rpc.port", Type: ports(), Default: Ports{{0, 0}}, Doc: "RPC port or range"}
-	TaskManagerDataPort            = Option[int]{Key: "taskmanager.data.port", Type: port(), Doc: "Data exchange port"}
-	TaskManagerDataBindPort        = Option[Ports]{Key: "taskmanager.data.bind-port", Type: ports(), Optional: true, Doc: "Data port bound behind NAT"}
+	TaskManagerDataPort            = Option[int]{Key: "taskmanager.data.port", Type: port(), Doc: "Data exchange port; a fixed one serves one job"}
+	TaskManagerDataBindPort        = Option[Ports]{Key: "taskmanager.data.bind-port", Type: ports(), Optional: true, Doc: "Range of data ports, one per job"}
 	TaskManagerResourceID          = Option[string]{Key: "taskmanager.resource-id", Type: text(), Optional: true, Doc: "Fixed ID of this TaskManager"}
 	TaskManagerNumberOfTaskSlots   = Option[int]{Key: "taskmanager.numberOfTaskSlots", Type: integer(1, 32768), Default: 1, Doc: "Slots per TaskManager"}
 	TaskManagerRegistrationTimeout = Option[time.Duration]{Key: "taskmanager.registration.timeout", Type: duration(0), Default: 5 * time.Minute, Doc: "Time without a JobManager before exiting", Older: []string{"taskmanager.maxRegistrationDuration"}}
 	TaskManagerSlotTimeout         = Option[time.Duration]{Key: "taskmanager.slot.timeout", Type: duration(0), Default: 10 * time.Second, Doc: "Time before an inactive slot is freed", Else: []string{"pekko.ask.timeout"}}
 	TaskManagerLogPath             = Option[string]{Key: "taskmanager.log.path", Type: text(), Optional: true, Doc: "Log file served over REST. Unset: in env.log.dir"}
 	TaskCancellationTimeout        = Option[time.Duration]{Key: "task.cancellation.timeout", Type: duration(0), Default: 3 * time.Minute, Doc: "Time before a worker that ignores cancellation is killed"}
-	IOTmpDirs                      = Option[[]string]{Key: "io.tmp.dirs", Type: list(), Optional: true, Doc: "Spill and scratch directories. Unset: the system's", Older: []string{"taskmanager.tmp.dirs"}}
+	IOTmpDirs                      = Option[[]string]{Key: "io.tmp.dirs", Type: paths(), Optional: true, Doc: "Spill and scratch directories. Unset: the system's", Older: []string{"taskmanager.tmp.dirs"}}
 	ProcessWorkingDir              = Option[string]{Key: "process.working-dir", Type: text(), Optional: true, Doc: "Directory for process state. Unset: the first of io.tmp.dirs"}
-	WorkerEnv                      = Option[[]string]{Key: "worker.env", Type: list(), Default: storageVariables(), Doc: "TaskManager environment variables that workers inherit"}
+	WorkerEnv                      = Option[[]string]{Key: "worker.env", Type: list(), Optional: true, Doc: "Variables that workers inherit besides those for storage; -NAME or -PREFIX* withholds some"}
+	ContainerizedTaskManagerEnv    = Option[map[string]string]{Key: "containerized.taskmanager.env", Type: dict(), Optional: true, Doc: "Environment variables set in workers"}
 	WorkerSandbox                  = Option[string]{Key: "worker.sandbox", Type: enum("auto", "on", "off"), Default: "auto", Doc: "Worker isolation; on refuses to start without it"}
 
 	// Memory.
@@ -108,8 +109,16 @@ var (
 	ExecutionStateRecoveryClaimMode       = Option[string]{Key: "execution.state-recovery.claim-mode", Type: enum("NO_CLAIM", "CLAIM"), Default: "NO_CLAIM", Doc: "CLAIM lets the job delete the snapshot it started from", Older: []string{"execution.savepoint-restore-mode"}}
 	ExecutionStateRecoveryFromLocal       = Option[bool]{Key: "execution.state-recovery.from-local", Type: boolean(), Default: true, Doc: "Restore from local copies (Flink: false)", Older: []string{"state.backend.local-recovery"}}
 
+	// Remote storage.
+	S3Endpoint        = Option[string]{Key: "s3.endpoint", Type: endpoint(), Optional: true, Doc: "S3-compatible server. Unset: AWS", Older: []string{"fs.s3a.endpoint", "presto.s3.endpoint"}}
+	S3Region          = Option[string]{Key: "s3.endpoint.region", Type: text(), Optional: true, Doc: "Unset: from the AWS environment, or us-east-1 with an endpoint", Older: []string{"s3.region", "fs.s3a.endpoint.region"}}
+	S3PathStyleAccess = Option[bool]{Key: "s3.path.style.access", Type: boolean(), Doc: "Put the bucket in the path", Older: []string{"s3.path-style-access", "fs.s3a.path.style.access", "presto.s3.path-style-access"}}
+	S3AccessKey       = Option[string]{Key: "s3.access-key", Type: text(), Optional: true, Doc: "Unset: the default AWS credential chain", Older: []string{"s3.access.key", "fs.s3a.access.key", "presto.s3.access-key"}}
+	S3SecretKey       = Option[string]{Key: "s3.secret-key", Type: text(), Optional: true, Doc: "Its secret", Older: []string{"s3.secret.key", "fs.s3a.secret.key", "presto.s3.secret-key"}}
+	EnvHadoopConfDir  = Option[string]{Key: "env.hadoop.conf.dir", Type: text(), Optional: true, Doc: "Hadoop configuration. Unset: HADOOP_CONF_DIR", Older: []string{"fs.hdfs.hadoopconf"}}
+
 	// State.
-	StateBackendType           = Option[string]{Key: "state.backend.type", Type: stateBackend(), Default: "hashmap", Doc: "Keyed state in memory or on disk; rocksdb means pebble", Older: []string{"state.backend"}}
+	StateBackendType           = Option[string]{Key: "state.backend.type", Type: stateBackend(), Default: "hashmap", Doc: "Keyed state in memory or on disk. rocksdb and forst mean pebble; filesystem means hashmap", Older: []string{"state.backend"}}
 	StateBackendPebbleLocalDir = Option[string]{Key: "state.backend.pebble.localdir", Type: text(), Optional: true, Doc: "Directory of on-disk state. Unset: the worker's", Older: []string{"state.backend.rocksdb.localdir"}}
 
 	// REST endpoint.
@@ -193,9 +202,10 @@ var (
 
 	// Job pipelines.
 	NettyConnectorTopicStorage      = Option[string]{Key: "nettyconnector.registerserver.topic.storage", Type: registryPath(), Default: "/flink/nettyconnector", Doc: "Registry path of topics, equal on all processes"}
-	NettyConnectorZookeeperQuorum   = Option[string]{Key: "nettyconnector.registerserver.zookeeper.quorum", Type: text(), Optional: true, Doc: "Comma-separated host:port list, for topics in ZooKeeper", Else: []string{"high-availability.zookeeper.quorum"}}
+	NettyConnectorZookeeperQuorum   = Option[string]{Key: "nettyconnector.registerserver.zookeeper.quorum", Type: text(), Optional: true, Doc: "ZooKeeper servers: host:port,host:port[/chroot]", Else: []string{"high-availability.zookeeper.quorum"}}
 	NettyConnectorZookeeperTimeout  = Option[time.Duration]{Key: "nettyconnector.registerserver.zookeeper.session-timeout", Type: duration(time.Second), Default: time.Minute, Doc: "ZooKeeper session timeout"}
-	NettyConnectorZookeeperUser     = Option[string]{Key: "nettyconnector.registerserver.zookeeper.user", Type: text(), Optional: true, Doc: "Digest user. Unset: topics are unprotected"}
+	NettyConnectorZookeeperUser     = Option[string]{Key: "nettyconnector.registerserver.zookeeper.user", Type: text(), Optional: true, Doc: "ZooKeeper user. Unset: topics are open to all"}
+	NettyConnectorZookeeperAuth     = Option[string]{Key: "nettyconnector.registerserver.zookeeper.auth", Type: enum("digest", "sasl"), Optional: true, Doc: "sasl is DIGEST-MD5. Unset: digest"}
 	NettyConnectorZookeeperPassword = Option[string]{Key: "nettyconnector.registerserver.zookeeper.password", Type: text(), Optional: true, Doc: "Digest password"}
 	NettyConnectorPortRange         = Option[Ports]{Key: "nettyconnector.sinkserver.port.range", Type: ports(), Default: Ports{{28444, 28943}}, Doc: "Publisher ports, one per subtask"}
 	NettyConnectorSubnet            = Option[netip.Prefix]{Key: "nettyconnector.sinkserver.subnet", Type: subnet(), Optional: true, Doc: "Subnet that publishers listen in; 0.0.0.0/32: all. Unset: the advertised address"}
@@ -217,14 +227,6 @@ var (
 	SecurityStorageRoots  = Option[[]string]{Key: "security.storage-roots", Type: list(), Optional: true, Doc: "Paths or URLs under which clients may access savepoints. Unset: any"}
 )
 
-// storageVariables are how the libraries for checkpoint storage are told about identities and places.
-func storageVariables() []string {
-	return []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_PROFILE", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN",
-		"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_CA_BUNDLE", "AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE", "AWS_ROLE_ARN",
-		"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
-		"GOOGLE_APPLICATION_CREDENTIALS", "STORAGE_EMULATOR_HOST", "HADOOP_CONF_DIR", "HADOOP_USER_NAME"}
-}
-
 // sections lists every option under the heading of its part of the reference page.
 func sections() []section {
 	return []section{
@@ -235,7 +237,7 @@ func sections() []section {
 			TaskManagerHost, TaskManagerBindHost, TaskManagerRPCPort, TaskManagerDataPort, TaskManagerDataBindPort,
 			TaskManagerResourceID, TaskManagerNumberOfTaskSlots, TaskManagerRegistrationTimeout, TaskManagerSlotTimeout,
 			TaskManagerLogPath, TaskCancellationTimeout, IOTmpDirs, ProcessWorkingDir,
-			WorkerEnv, WorkerSandbox,
+			WorkerEnv, ContainerizedTaskManagerEnv, WorkerSandbox,
 		}},
 		{"Memory", []definition{
 			TaskManagerMemoryProcessSize, TaskManagerMemoryManagedSize, TaskManagerMemoryManagedFraction,
@@ -269,6 +271,9 @@ func sections() []section {
 			ExecutionCheckpointingAfterTasksFinish, ExecutionCheckpointingInlineThreshold, ExecutionCheckpointingLocalBackup,
 			ExecutionStateRecoveryPath, ExecutionStateRecoveryIgnoreUnclaimed, ExecutionStateRecoveryAtOnce, ExecutionStateRecoveryClaimMode, ExecutionStateRecoveryFromLocal,
 		}},
+		{"Remote storage", []definition{
+			S3Endpoint, S3Region, S3PathStyleAccess, S3AccessKey, S3SecretKey, EnvHadoopConfDir,
+		}},
 		{"State", []definition{
 			StateBackendType, StateBackendPebbleLocalDir,
 		}},
@@ -300,7 +305,7 @@ func sections() []section {
 			EnvLogDir, EnvLogLevel, EnvLogMax, EnvPidDir,
 		}},
 		{"Job pipelines", []definition{
-			NettyConnectorTopicStorage, NettyConnectorZookeeperQuorum, NettyConnectorZookeeperTimeout, NettyConnectorZookeeperUser, NettyConnectorZookeeperPassword,
+			NettyConnectorTopicStorage, NettyConnectorZookeeperQuorum, NettyConnectorZookeeperTimeout, NettyConnectorZookeeperUser, NettyConnectorZookeeperAuth, NettyConnectorZookeeperPassword,
 			NettyConnectorPortRange, NettyConnectorSubnet, NettyConnectorSSLEnabled,
 			NettyConnectorBufferMemory, NettyConnectorBufferDisk, NettyConnectorSubscriberTimeout, NettyConnectorOnMissing,
 		}},

@@ -84,21 +84,25 @@ func (r Reporter) Ports(otherwise int) (Ports, error) {
 
 // List is a setting with several values, separated by semicolons.
 func (r Reporter) List(setting string) []string {
-	var out []string
-	for v := range strings.SplitSeq(r.Settings[setting], ";") {
-		if v = strings.TrimSpace(v); v != "" {
-			out = append(out, v)
-		}
-	}
-	return out
+	all, _ := listOf("").Parse(r.Settings[setting]) // every text is a list
+	return all
 }
 
-// Pairs is a setting of pairs k1:v1;k2:v2.
+// Pairs is a setting that is a map: k1:v1,k2:v2, the same with semicolons, {k1: v1}, or keys below the setting.
 func (r Reporter) Pairs(setting string) map[string]string {
-	out := map[string]string{}
-	for _, v := range r.List(setting) {
-		if key, value, ok := strings.Cut(v, ":"); ok {
-			out[strings.TrimSpace(key)] = strings.TrimSpace(value)
+	text := r.Settings[setting]
+	out, err := parsePairs(text, ",")
+	if err != nil || strings.Contains(text, ";") && !strings.HasPrefix(text, "{") {
+		out = map[string]string{}
+		for _, v := range splitQuoted(text, ";") {
+			if key, value, ok := strings.Cut(v, ":"); ok {
+				out[strings.TrimSpace(key)] = strings.TrimSpace(value)
+			}
+		}
+	}
+	for key, value := range r.Settings {
+		if name, ok := strings.CutPrefix(key, setting+"."); ok {
+			out[name] = value
 		}
 	}
 	return out

@@ -2,6 +2,7 @@ package conf
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf8"
+	"unicode/utf16"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -24,6 +25,9 @@ const (
 const (
 	maxFileSize = 1 << 20
 	maxDepth    = 32 // of nested keys
+	// Limits of a file with its YAML aliases expanded.
+	maxNodes        = 20_000
+	maxExpandedSize = 4 * maxFileSize
 )
 
 // EnvConfDir is the environment variable that names the configuration directory.
@@ -74,8 +78,7 @@ func readDir(dir string) ([]Value, []string, []Fault) {
 			return nil, nil, whole(path, reason(err))
 		}
 		if name == flatFile {
-			values, faults := parseFlat(path, content)
-			return values, warnings, faults
+			return parseFlat(path, content)
 		}
 		if _, err := os.Lstat(filepath.Join(dir, flatFile)); err == nil {
 			warnings = append(warnings, fmt.Sprintf("%s is not read because %s is there", filepath.Join(dir, flatFile), path))
@@ -115,17 +118,35 @@ func readFile(path string) (string, error) {
 	if len(b) > maxFileSize {
 		return "", fmt.Errorf("larger than %s", MemorySize(maxFileSize))
 	}
-	b = bytes.TrimPrefix(b, []byte("\xef\xbb\xbf"))
-	switch {
-	case bytes.HasPrefix(b, []byte("\xff\xfe")), bytes.HasPrefix(b, []byte("\xfe\xff")):
-		return "", errors.New("expected UTF-8, this is UTF-16")
-	case bytes.IndexByte(b, 0) >= 0:
+	text := decode(b)
+	if strings.Contains(text, "\x00") {
 		return "", errors.New("expected a text, this is binary")
-	case !utf8.Valid(b):
-		return "", errors.New("expected UTF-8")
 	}
-	return strings.ReplaceAll(string(b), "\r\n", "\n"), nil
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), nil
 }
+
+// undecodable replaces bytes that are not UTF-8. They are harmless in a comment, and refused in a key or value.
+const undecodable = "\ufffd"
+
+// decode reads UTF-8, or UTF-16 with a byte order mark.
+func decode(b []byte) string {
+	var order binary.ByteOrder
+	switch {
+	case bytes.HasPrefix(b, []byte("\xff\xfe")):
+		order = binary.LittleEndian
+	case bytes.HasPrefix(b, []byte("\xfe\xff")):
+		order = binary.BigEndian
+	default:
+		return strings.ToValidUTF8(strings.TrimPrefix(string(b), "\ufeff"), undecodable)
+	}
+	var units []uint16
+	for b = b[2:]; len(b) >= 2; b = b[2:] {
+		units = append(units, order.Uint16(b))
+	}
+	return string(utf16.Decode(units)) + strings.Repeat(undecodable, len(b))
+}
+
+const wantUTF8 = "expected UTF-8: save the file in that encoding"
 
 func kindOf(m fs.FileMode) string {
 	if m.IsDir() {
@@ -135,13 +156,12 @@ func kindOf(m fs.FileMode) string {
 }
 
 // parseFlat reads the line form of flink-conf.yaml: "key: value", and everything after # is a comment. path is its
-// name in origins. Lines that Flink skips with a warning are faults, and so is a key that stands there twice.
-func parseFlat(path, content string) ([]Value, []Fault) {
+// name in origins. Lines that Flink skips with a warning are faults. Of two equal keys the last wins, as in Flink, whose
+// container images append to the file.
+func parseFlat(path, content string) (values []Value, warnings []string, faults []Fault) {
 	var (
-		values []Value
-		faults []Fault
-		first  = map[string]int{}
-		parent string // the key before, if it had no value: what follows indented may be meant as nested
+		seen   = map[string]int{} // key -> index in values
+		parent string             // the key before, if it had no value: what follows indented may be meant as nested
 		number int
 	)
 	for line := range strings.Lines(content) {
@@ -150,7 +170,11 @@ func parseFlat(path, content string) ([]Value, []Fault) {
 		line, _, _ = strings.Cut(line, "#")
 		line = strings.TrimRight(line, " \t\r\n")
 		trimmed := strings.TrimLeft(line, " \t")
-		if trimmed == "" {
+		if trimmed == "" || trimmed == "---" || trimmed == "..." || strings.HasPrefix(trimmed, "%YAML") {
+			continue
+		}
+		if strings.Contains(trimmed, undecodable) {
+			faults = append(faults, Fault{Value{Origin: at}, wantUTF8})
 			continue
 		}
 		if parent != "" && trimmed != line {
@@ -158,6 +182,9 @@ func parseFlat(path, content string) ([]Value, []Fault) {
 			continue
 		}
 		key, text, ok := strings.Cut(trimmed, ": ")
+		if !ok {
+			key, text, ok = strings.Cut(trimmed, ":\t")
+		}
 		if !ok {
 			key, ok = strings.CutSuffix(trimmed, ":")
 		}
@@ -169,14 +196,28 @@ func parseFlat(path, content string) ([]Value, []Fault) {
 		if text == "" {
 			parent = key
 		}
-		if f, twice := first[key]; twice {
-			faults = append(faults, Fault{Value{key, text, at}, fmt.Sprintf("it once only: it is in line %d too", f)})
+		if !IsSecret(key) { // quotes may be part of a password
+			text = unquoteScalar(text)
+		}
+		if i, twice := seen[key]; twice {
+			if values[i].Text != text {
+				warnings = append(warnings, fmt.Sprintf("%s: %s overrides line %d", at, key, values[i].Origin.Line))
+			}
+			values[i] = Value{key, text, at}
 			continue
 		}
-		first[key] = number
+		seen[key] = len(values)
 		values = append(values, Value{key, text, at})
 	}
-	return values, faults
+	return values, warnings, faults
+}
+
+// unquoteScalar removes the quotes that YAML tools put around a value, unless they protect a separator of a list or map.
+func unquoteScalar(text string) string {
+	if strings.ContainsAny(text, ";,") {
+		return text
+	}
+	return unquote(text)
 }
 
 // parseNested reads config.yaml: YAML whose mappings are keys joined with dots.
@@ -192,10 +233,15 @@ func parseNested(path, content string) ([]Value, []Fault) {
 	if len(doc.Content) == 1 {
 		f.walk("", doc.Content[0], 0)
 	}
-	if err := dec.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		f.faults = append(f.faults, Fault{Value{Origin: Origin{Place: path}}, "expected one YAML document, there are more"})
+	for {
+		var more any
+		if err := dec.Decode(&more); errors.Is(err, io.EOF) {
+			return f.values, f.faults
+		} else if err != nil || more != nil {
+			f.fault(0, "expected one YAML document, there are more")
+			return f.values, f.faults
+		}
 	}
-	return f.values, f.faults
 }
 
 // yamlFault takes the line out of "yaml: line 3: ...".
@@ -219,32 +265,75 @@ type flattener struct {
 	values []Value
 	faults []Fault
 	first  map[string]int // key -> line
+
+	nodes, size int  // visited so far
+	exceeded    bool // a limit
 }
 
 func (f *flattener) fault(line int, want string) {
 	f.faults = append(f.faults, Fault{Value{Origin: Origin{Place: f.path, Line: line}}, want})
 }
 
-func (f *flattener) walk(key string, n *yaml.Node, depth int) {
+// visit follows an alias and counts the node. It returns nil once a limit is exceeded, since aliases can expand
+// exponentially or for ever.
+func (f *flattener) visit(key string, n *yaml.Node, depth int) *yaml.Node {
+	line := n.Line
+	if n.Kind == yaml.AliasNode {
+		n = n.Alias
+	}
+	f.nodes, f.size = f.nodes+1, f.size+len(key)+len(n.Value)
 	switch {
-	case n.Kind == yaml.AliasNode || n.Anchor != "":
-		// Anchors buy nothing in a flat list of keys, and their expansion can be made to explode (B-18).
-		f.fault(n.Line, "anchors and aliases are not taken: write the value out")
+	case f.exceeded:
 	case depth > maxDepth:
-		f.fault(n.Line, fmt.Sprintf("nested deeper than %d levels", maxDepth))
-	case n.Kind == yaml.MappingNode:
-		for i := 0; i+1 < len(n.Content); i += 2 {
-			k, v := n.Content[i], n.Content[i+1]
-			if k.Kind != yaml.ScalarNode || k.Value == "" {
-				f.fault(k.Line, "expected a key that is a text")
-				continue
-			}
-			name := k.Value
-			if key != "" {
-				name = key + "." + name
-			}
-			f.walk(name, v, depth+1)
+		f.fault(line, fmt.Sprintf("nested deeper than %d levels", maxDepth))
+	case f.nodes > maxNodes || f.size > maxExpandedSize:
+		f.fault(line, fmt.Sprintf("more than %d values or %s with aliases expanded", maxNodes, MemorySize(maxExpandedSize)))
+	default:
+		return n
+	}
+	f.exceeded = true
+	return nil
+}
+
+// mapping walks the entries of n whose names are not in overridden, and adds the names to it. Entries that are merged
+// in with "<<" come last, because the mapping's own take precedence.
+func (f *flattener) mapping(key string, n *yaml.Node, depth int, overridden map[string]bool) {
+	var names []string
+	var merged []*yaml.Node
+	for i := 0; i+1 < len(n.Content) && !f.exceeded; i += 2 {
+		switch k, v := n.Content[i], n.Content[i+1]; {
+		case k.Tag == "!!merge" && v.Kind == yaml.SequenceNode:
+			merged = append(merged, v.Content...)
+		case k.Tag == "!!merge":
+			merged = append(merged, v)
+		case k.Kind != yaml.ScalarNode || k.Value == "":
+			f.visit(key, k, depth)
+			f.fault(k.Line, "expected a key that is a text")
+		case overridden[k.Value]:
+			f.visit(key, k, depth)
+		default:
+			names = append(names, k.Value)
+			f.walk(strings.TrimPrefix(key+"."+k.Value, "."), v, depth+1)
 		}
+	}
+	for _, name := range names {
+		overridden[name] = true
+	}
+	for _, m := range merged {
+		if m = f.visit(key, m, depth+1); m != nil && m.Kind == yaml.MappingNode {
+			f.mapping(key, m, depth+1, overridden)
+		} else if m != nil {
+			f.fault(m.Line, "expected a mapping after <<")
+		}
+	}
+}
+
+func (f *flattener) walk(key string, n *yaml.Node, depth int) {
+	line := n.Line
+	switch n = f.visit(key, n, depth); {
+	case n == nil:
+	case n.Kind == yaml.MappingNode:
+		f.mapping(key, n, depth, map[string]bool{})
 	case key == "":
 		if n.Tag != "!!null" {
 			f.fault(n.Line, "expected keys with values at the top")
@@ -252,21 +341,28 @@ func (f *flattener) walk(key string, n *yaml.Node, depth int) {
 	case n.Kind == yaml.SequenceNode:
 		parts := make([]string, 0, len(n.Content))
 		for _, e := range n.Content {
+			if e = f.visit("", e, depth); e == nil {
+				return
+			}
 			if e.Kind != yaml.ScalarNode {
 				f.fault(e.Line, "expected a list of plain values below "+key)
 				return
 			}
 			parts = append(parts, e.Value)
 		}
-		f.add(key, strings.Join(parts, ";"), n.Line)
+		f.add(key, joinList(parts), line)
 	case n.Tag == "!!null":
-		f.add(key, "", n.Line)
+		f.add(key, "", line)
 	default:
-		f.add(key, strings.TrimSpace(n.Value), n.Line)
+		f.add(key, strings.TrimSpace(n.Value), line)
 	}
 }
 
 func (f *flattener) add(key, text string, line int) {
+	if strings.Contains(key+text, undecodable) {
+		f.fault(line, wantUTF8)
+		return
+	}
 	if other, twice := f.first[key]; twice {
 		f.faults = append(f.faults, Fault{Value{key, text, Origin{Place: f.path, Line: line}}, fmt.Sprintf("it once only: it is in line %d too", other)})
 		return
@@ -298,9 +394,8 @@ func readEnviron(environ []string) (properties, values []Value, warnings []strin
 		at := Origin{Place: "environment " + name}
 		switch key, isKey := t.byEnv[name]; {
 		case name == "FLINK_PROPERTIES":
-			var f []Fault
-			properties, f = parseFlat(at.Place, text)
-			faults = append(faults, f...)
+			p, w, f := parseFlat(at.Place, text)
+			properties, warnings, faults = p, append(warnings, w...), append(faults, f...)
 		case scripts[name] != "":
 			values = append(values, Value{scripts[name], strings.TrimSpace(text), at})
 		case own[name]:

@@ -7,8 +7,12 @@ import (
 
 func TestStateBackend(t *testing.T) {
 	for flag, want := range map[string]string{
-		"":                            "hashmap",
-		"state.backend.type=pebble":   "pebble",
+		"":                          "hashmap",
+		"state.backend.type=pebble": "pebble",
+		"state.backend=filesystem":  "hashmap",
+		"state.backend=jobmanager":  "hashmap",
+		"state.backend.type=forst":  "pebble",
+		"state.backend=org.apache.flink.state.rocksdb.EmbeddedRocksDBStateBackendFactory": "pebble",
 		"state.backend=pebble":        "pebble",
 		"state.backend.type=HashMap":  "hashmap",
 		"state.backend.type=rocksdb":  "pebble",
@@ -24,11 +28,11 @@ func TestStateBackend(t *testing.T) {
 			t.Errorf("%s: %s, want %s", flag, got, want)
 		}
 		warned := strings.Contains(strings.Join(c.Warnings(), "\n"), "pebble is used")
-		if rocks := strings.Contains(strings.ToLower(flag), "rocksdb"); warned != rocks {
+		if replaced := want == "pebble" && !strings.HasSuffix(flag, "pebble"); warned != replaced {
 			t.Errorf("%s: warnings %q", flag, c.Warnings())
 		}
 	}
-	_, err := Load("", nil, []string{"state.backend.type=filesystem"})
+	_, err := Load("", nil, []string{"state.backend.type=redis"})
 	if err == nil || !strings.Contains(err.Error(), "hashmap, pebble") {
 		t.Errorf("an unknown backend: %v", err)
 	}

@@ -82,13 +82,13 @@ func matches(glob, key string) bool {
 	return len(gs) == len(ks)
 }
 
-// current brings the values of one layer under their current keys and checks each (B-13, B-14).
-func (t *table) current(values []Value) (map[string]Value, []string, []Fault) {
+// current brings the values of one layer under their current keys. Entries of a map option, given as keys below it, are
+// added to the map of this layer or else to that of the layers before, which earlier returns.
+func (t *table) current(values []Value, earlier func(key string) Value) (map[string]Value, []string) {
 	var (
 		warnings []string
-		faults   []Fault
 		under    = map[string]Value{} // given under an older name
-		pairs    = map[string]map[string]string{}
+		entries  = map[string][]Value{}
 		result   = map[string]Value{}
 	)
 	for _, v := range values {
@@ -100,21 +100,12 @@ func (t *table) current(values []Value) (map[string]Value, []string, []Fault) {
 		}
 		if _, ok := t.inForce[v.Key]; !ok {
 			if d, ok := t.prefixOf(v.Key); ok {
-				if strings.ContainsAny(v.Text, ",") {
-					faults = append(faults, Fault{v, "a value without a comma"})
-					continue
-				}
-				m := pairs[d.key()]
-				if m == nil {
-					m = map[string]string{}
-					pairs[d.key()] = m
-				}
-				m[strings.TrimPrefix(v.Key, d.key()+".")] = v.Text
-				result[d.key()] = Value{d.key(), sortedPairs(m), v.Origin}
+				entries[d.key()] = append(entries[d.key()], v)
 				continue
 			}
-			w, f := t.withoutEffect(v)
-			warnings, faults = append(warnings, w...), append(faults, f...)
+			if w := t.withoutEffect(v); w != "" {
+				warnings = append(warnings, w)
+			}
 		}
 		result[v.Key] = v
 	}
@@ -125,21 +116,36 @@ func (t *table) current(values []Value) (map[string]Value, []string, []Fault) {
 		}
 		result[key] = v
 	}
-	for _, key := range slices.Sorted(maps.Keys(result)) {
-		d, ok := t.inForce[key]
-		if !ok {
-			continue
+	// Empty means unset, as in Flink.
+	maps.DeleteFunc(result, func(key string, v Value) bool { return v.Text == "" && t.inForce[key] != nil })
+	for key, added := range entries {
+		m, err := dict().Parse(cmp.Or(result[key], earlier(key)).Text)
+		if err != nil {
+			continue // the map stays as it is, and check reports it
 		}
-		if result[key].Text == "" {
-			// Empty means unset, as in Flink.
-			delete(result, key)
-			continue
+		for _, v := range added {
+			m[strings.TrimPrefix(v.Key, key+".")] = v.Text
 		}
-		if _, err := d.parse(result[key].Text); err != nil {
-			faults = append(faults, Fault{result[key], d.expected()})
+		result[key] = Value{key, sortedPairs(m), added[len(added)-1].Origin}
+	}
+	return result, warnings
+}
+
+// check parses an effective value. The result is nil for a key that no option reads.
+func (t *table) check(v Value) (any, []Fault) {
+	if d, ok := t.inForce[v.Key]; ok {
+		parsed, err := d.parse(v.Text)
+		if err != nil {
+			return nil, []Fault{{v, d.expected()}}
+		}
+		return parsed, nil
+	}
+	if k, ok := t.findKnown(v.Key); ok && v.Text != "" {
+		if want, ok := checkKnown(k.typ, v.Text); !ok {
+			return nil, []Fault{{v, want}}
 		}
 	}
-	return result, warnings, faults
+	return nil, nil
 }
 
 // prefixOf finds the map option that key is an entry of: pipeline.global-job-parameters.name.
@@ -152,8 +158,8 @@ func (t *table) prefixOf(key string) (definition, bool) {
 	return nil, false
 }
 
-// withoutEffect tells what to say about a key that no option reads.
-func (t *table) withoutEffect(v Value) (warnings []string, faults []Fault) {
+// withoutEffect returns the warning about a key that no option reads, if it deserves one.
+func (t *table) withoutEffect(v Value) string {
 	k, ok := t.findKnown(v.Key)
 	switch {
 	case !ok:
@@ -161,17 +167,11 @@ func (t *table) withoutEffect(v Value) (warnings []string, faults []Fault) {
 		if n := t.nearest(v.Key); n != "" {
 			w += ", did you mean " + n + "?"
 		}
-		return []string{w}, nil
-	case v.Text == "":
-		return nil, nil
+		return w
+	case v.Text == "" || k.silent:
+		return ""
 	}
-	if want, ok := checkKnown(k.typ, v.Text); !ok {
-		faults = append(faults, Fault{v, want})
-	}
-	if !k.silent {
-		warnings = append(warnings, fmt.Sprintf("%s: %s has no effect in this version", v.Origin, v.Key))
-	}
-	return warnings, faults
+	return fmt.Sprintf("%s: %s has no effect in this version", v.Origin, v.Key)
 }
 
 func checkKnown(typ, text string) (want string, ok bool) {
@@ -201,6 +201,9 @@ func (t *table) nearest(key string) string {
 		return ""
 	}
 	for _, k := range slices.Concat(slices.Sorted(maps.Keys(t.inForce)), slices.Sorted(maps.Keys(t.known))) {
+		if max(len(k)-len(key), len(key)-len(k)) >= at {
+			continue
+		}
 		if d := distance(strings.ToLower(key), strings.ToLower(k)); d < at {
 			best, at = k, d
 		}
@@ -252,7 +255,7 @@ func (c *Config) contradictions() []Fault {
 		faults = append(faults, Fault{v, "true: checkpoints always go on when some tasks have ended"})
 	}
 	atMost(c, check, ExecutionCheckpointingAlignedTimeout, ExecutionCheckpointingTimeout)
-	return append(faults, c.availabilityFaults()...)
+	return slices.Concat(faults, c.availabilityFaults(), c.storageFaults())
 }
 
 func atMost[T cmp.Ordered](c *Config, check func(string, bool, string, string), low, high Option[T]) {

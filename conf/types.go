@@ -157,63 +157,24 @@ func restartType() Type[string] {
 	return t
 }
 
-// stateBackend is the enum of state backends. Flink's rocksdb is what pebble is here.
+// stateBackend is the enum of state backends. It also takes Flink's names, old and new, and those of their factories.
 func stateBackend() Type[string] {
 	t := enum("hashmap", "pebble")
 	strict := t.Parse
 	t.Parse = func(s string) (string, error) {
-		if strings.EqualFold(s, "rocksdb") {
-			return "pebble", nil
+		name := strings.ToLower(s)
+		if strings.HasPrefix(name, "org.apache.flink.") {
+			name = strings.TrimSuffix(name[strings.LastIndexByte(name, '.')+1:], "statebackendfactory")
 		}
-		return strict(s)
+		switch name {
+		case "rocksdb", "embeddedrocksdb", "forst":
+			return "pebble", nil
+		case "filesystem", "fs", "jobmanager", "memory":
+			return "hashmap", nil
+		}
+		return strict(name)
 	}
 	return t
-}
-
-// list is what Flink writes a;b;c. A comma separates too where there is no semicolon, because people write that.
-func list() Type[[]string] {
-	return Type[[]string]{
-		Name: "List", Want: "a list a;b;c",
-		Parse: func(s string) ([]string, error) {
-			sep := ";"
-			if !strings.Contains(s, sep) {
-				sep = ","
-			}
-			var all []string
-			for part := range strings.SplitSeq(s, sep) {
-				if part = strings.TrimSpace(part); part != "" {
-					all = append(all, part)
-				}
-			}
-			return all, nil
-		},
-		Format: func(l []string) string { return strings.Join(l, ";") },
-	}
-}
-
-func dict() Type[map[string]string] {
-	return Type[map[string]string]{
-		Name: "Map", Want: "pairs k1:v1,k2:v2",
-		Parse: func(s string) (map[string]string, error) {
-			m := map[string]string{}
-			for part := range strings.SplitSeq(s, ",") {
-				if strings.TrimSpace(part) == "" {
-					continue
-				}
-				k, v, ok := strings.Cut(part, ":")
-				if k = strings.TrimSpace(k); !ok || k == "" {
-					return nil, errSyntax
-				}
-				if _, twice := m[k]; twice {
-					return nil, errSyntax
-				}
-				m[k] = strings.TrimSpace(v)
-			}
-			return m, nil
-		},
-		Format: sortedPairs,
-		prefix: true,
-	}
 }
 
 type unit struct {
@@ -279,6 +240,31 @@ func inUnits(n int64, units []unit, zero string) string {
 	return zero
 }
 
+// parseDuration reads a number with a unit, a number that counts in bare, or ISO 8601 such as P1DT2H30M1.5S.
+func parseDuration(s string, bare time.Duration) (time.Duration, error) {
+	iso, isISO := strings.CutPrefix(strings.ToLower(s), "p")
+	if !isISO {
+		n, err := quantity(s, durationUnits(), int64(bare))
+		return time.Duration(n), err
+	}
+	var days int64
+	var err error
+	date, clock, hasClock := strings.Cut(iso, "t")
+	if date != "" || !hasClock {
+		if days, err = quantity(date, []unit{{int64(24 * time.Hour), []string{"d"}}}, 0); err != nil {
+			return 0, errSyntax
+		}
+	}
+	var rest time.Duration
+	if hasClock {
+		rest, err = time.ParseDuration(clock)
+	}
+	if err != nil || rest < 0 || time.Duration(days)+rest < 0 {
+		return 0, errSyntax
+	}
+	return time.Duration(days) + rest, nil
+}
+
 // duration is a length of time, at least least.
 func duration(least time.Duration) Type[time.Duration] {
 	want := "a duration with a unit (d, h, min, s, ms, us, ns) such as 500 ms"
@@ -288,11 +274,11 @@ func duration(least time.Duration) Type[time.Duration] {
 	return Type[time.Duration]{
 		Name: "Duration", Want: want,
 		Parse: func(s string) (time.Duration, error) {
-			n, err := quantity(s, durationUnits(), int64(time.Millisecond))
-			if err != nil || time.Duration(n) < least {
+			d, err := parseDuration(s, time.Millisecond)
+			if err != nil || d < least {
 				return 0, errSyntax
 			}
-			return time.Duration(n), nil
+			return d, nil
 		},
 		Format: formatDuration,
 	}
@@ -304,7 +290,7 @@ func checkpointInterval() Type[time.Duration] {
 	t.Want += ", or 0 for none"
 	least := t.Parse
 	t.Parse = func(s string) (time.Duration, error) {
-		if n, err := quantity(s, durationUnits(), 1); err == nil && n == 0 {
+		if d, err := parseDuration(s, 1); err == nil && d == 0 {
 			return 0, nil
 		}
 		return least(s)
@@ -318,10 +304,7 @@ func formatDuration(d time.Duration) string { return inUnits(int64(d), durationU
 func seconds() Type[time.Duration] {
 	t := duration(0)
 	t.Want = "a number of seconds, or a duration with a unit"
-	t.Parse = func(s string) (time.Duration, error) {
-		n, err := quantity(s, durationUnits(), int64(time.Second))
-		return time.Duration(n), err
-	}
+	t.Parse = func(s string) (time.Duration, error) { return parseDuration(s, time.Second) }
 	return t
 }
 

@@ -42,6 +42,9 @@ func parseLocation(text string) (*url.URL, error) {
 		return nil, invalid("credentials do not belong into a URL")
 	}
 	u.Scheme, u.Path = strings.ToLower(u.Scheme), path.Clean("/"+u.Path)
+	if u.Scheme == "s3a" || u.Scheme == "s3n" || u.Scheme == "s3p" {
+		u.Scheme = "s3"
+	}
 	if u.Scheme == "file" {
 		if u.Host != "" && u.Host != "localhost" {
 			return nil, invalid("%q is a file of another machine: expected file:///path", show(text))
@@ -87,7 +90,7 @@ func (s *Server) checkLocation(field, text string) error {
 		return invalid("%s: %q: unknown scheme %q, expected a path or one of file, %s", field, show(text), show(u.Scheme), strings.Join(remoteSchemes(), ", "))
 	case u.RawQuery != "" || u.Fragment != "":
 		return invalid("%s: %q: a client may name bucket and folder only, no query (?) or fragment (#)", field, show(text))
-	case u.Host == "":
+	case u.Host == "" && u.Scheme != "hdfs":
 		return invalid("%s: %q names no bucket or host", field, show(text))
 	}
 	return nil

@@ -92,6 +92,13 @@ func (a *app) check(ctx context.Context, f runFlags, from string, args []string,
 			return err
 		}
 	}
+	c, err := a.config()
+	if err != nil {
+		return err
+	}
+	if err := c.ApplyStorage(); err != nil {
+		return err
+	}
 	registry := all.Registry()
 	defer func() { _ = registry.Close() }() // it was only read
 	meta, err := checkpoint.Read(ctx, registry, path)

@@ -40,6 +40,9 @@ type Embedded struct {
 
 // StartEmbedded starts a cluster that has the slots that job needs; the process brings what its worker needs.
 func StartEmbedded(c *conf.Config, job *graph.Compiled, resources worker.Resources, log *slog.Logger) (*Embedded, error) {
+	if err := c.ApplyStorage(); err != nil {
+		return nil, err
+	}
 	// Only a job that takes checkpoints makes the folder; it goes with the cluster.
 	e := &Embedded{service: rpc.NewLocal(embeddedHost), checkpoints: filepath.Join(c.WorkingDir(), "flink-go-checkpoints-"+job.Job.ID.String())}
 	var err error

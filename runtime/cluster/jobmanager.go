@@ -75,6 +75,9 @@ func StartJobManager(c *conf.Config, log *slog.Logger, checkpoints *storage.Regi
 	if err := c.CheckListeners(listeners...); err != nil {
 		return nil, err
 	}
+	if err := c.ApplyStorage(); err != nil {
+		return nil, err
+	}
 	warnInsecure(c, log)
 	m := &JobManager{log: log, storage: checkpoints, joined: make(chan struct{}), done: make(chan struct{})}
 	m.ctx, m.stop = context.WithCancel(context.Background())

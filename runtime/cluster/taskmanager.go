@@ -275,7 +275,7 @@ func (m *TaskManager) launcher(c *conf.Config, cfg taskexecutor.Config, log *slo
 		MemoryPerSlot: perSlot,
 		SlotsTotal:    cfg.Slots,
 		Sandbox:       conf.WorkerSandbox.Get(c),
-		Env:           conf.WorkerEnv.Get(c),
+		Env:           c.WorkerEnvironment(),
 		Unresponsive:  conf.HeartbeatTimeout.Get(c),
 		Log:           log,
 	})

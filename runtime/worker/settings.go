@@ -39,6 +39,7 @@ var settingKeys = [...]string{
 	conf.MetricsLatencyInterval.Key,
 	conf.MetricsLatencyGranularity.Key,
 	conf.MetricsLatencyHistorySize.Key,
+	"high-availability.zookeeper.quorum", // stands in for conf.NettyConnectorZookeeperQuorum
 }
 
 // Settings picks from the configuration of a TaskManager, in flat keys, what its workers need to know.

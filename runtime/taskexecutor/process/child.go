@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -303,7 +304,9 @@ func (c *child) environment(job *graph.JobGraph, dir string) ([]string, error) {
 	}
 	var env []string
 	for _, name := range append(harmless[:], c.l.cfg.Env...) {
-		if v, ok := os.LookupEnv(name); ok {
+		if strings.Contains(name, "=") {
+			env = append(env, name)
+		} else if v, ok := os.LookupEnv(name); ok {
 			env = append(env, name+"="+v)
 		}
 	}

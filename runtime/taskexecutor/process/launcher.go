@@ -26,7 +26,8 @@ type Config struct {
 	LogDir string
 	// LogLimit bounds each of these files; one older file is kept beside it. 16 MiB.
 	LogLimit int64
-	// Env names the variables of this process that workers may see, besides a few harmless ones.
+	// Env names the variables of this process that workers may see, besides a few harmless ones. An entry
+	// NAME=value sets a variable instead.
 	Env []string
 	// MemoryPerSlot bounds a worker's memory together with its number of slots; 0: the slot's profile decides, and if
 	// that says nothing either, most of the machine's memory is the bound.
