@@ -3,9 +3,9 @@
 //
 //	stream.To(orders, netty.Sink[Order]("shop.orders", netty.Register(zookeeper.ZookeeperRegisterServerHandler)))
 //
-// The configuration names the servers, nettyconnector.registerserver.zookeeper.quorum, and may have a user and a password, by which every
-// connection proves who it is (scheme digest) and which alone may then change or read topics. The client library has no SASL, so Kerberos is not
-// possible.
+// nettyconnector.registerserver.zookeeper.quorum names the servers, optionally with a chroot: zk1:2181,zk2:2181/flink.
+// With the keys user and password beside it, only that user may read or change topics. The key auth chooses between
+// ZooKeeper's digest scheme (the default) and sasl, which is DIGEST-MD5. Kerberos is not supported.
 //
 // Nodes are persistent. Ephemeral ones would go with the session of a publisher that was away for a moment, and its topic would be free for
 // others while it still has subscribers. The price is that only the workers of a job can delete its topics when it is over. A topic stays behind if they were

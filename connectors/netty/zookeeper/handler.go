@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path"
 	"strings"
 	"time"
 
@@ -21,11 +22,13 @@ const (
 	keyNamespace = "nettyconnector.registerserver.topic.storage"
 	keyQuorum    = "nettyconnector.registerserver.zookeeper.quorum"
 	keyTimeout   = "nettyconnector.registerserver.zookeeper.session-timeout"
+	keyAuth      = "nettyconnector.registerserver.zookeeper.auth"
 	keyUser      = "nettyconnector.registerserver.zookeeper.user"
 	keyPassword  = "nettyconnector.registerserver.zookeeper.password" //nolint:gosec // the name of a key
 
 	defaultNamespace = "/flink/nettyconnector"
 	defaultTimeout   = time.Minute
+	warnAfter        = 3 * time.Second // without an answer from any server
 )
 
 // ZookeeperRegisterServerHandler makes the handler of a subtask (S-035).
@@ -54,15 +57,37 @@ func (h *handler) Start(ctx context.Context, c netty.Configuration) error {
 			return core.E(op, core.Invalid, "", fmt.Errorf("%s: %w", keyTimeout, err))
 		}
 	}
-	s := &store{root: "/" + strings.Trim(cmp.Or(c[keyNamespace], defaultNamespace), "/"), acl: zk.WorldACL(zk.PermAll), watches: map[*watch]struct{}{}}
-	var err error
-	if s.conn, _, err = zk.Connect(strings.Split(quorum, ","), timeout, zk.WithEventCallback(s.event), zk.WithLogInfo(false), zk.WithLogger(logger{h.log})); err != nil {
+	servers, chroot, err := parseQuorum(quorum)
+	if err != nil {
+		return core.E(op, core.Invalid, "", err)
+	}
+	s := &store{
+		root: path.Join(chroot, path.Clean("/"+cmp.Or(c[keyNamespace], defaultNamespace))),
+		acl:  zk.WorldACL(zk.PermAll), dialer: &dialer{timeout: timeout}, watches: map[*watch]struct{}{},
+	}
+	user, password, sasl := c[keyUser], c[keyPassword], strings.EqualFold(c[keyAuth], "sasl")
+	switch {
+	case sasl && (user == "" || password == ""):
+		return core.E(op, core.Invalid, "", fmt.Errorf("%s is sasl: set %s and %s", keyAuth, keyUser, keyPassword))
+	case sasl:
+		s.dialer.user, s.dialer.password = user, password
+		s.acl = zk.AuthACL(zk.PermAll)
+	case user != "":
+		s.acl = zk.DigestACL(zk.PermAll, user, password)
+	}
+	s.conn, _, err = zk.Connect(servers, timeout, zk.WithHostProvider(&serverList{}), zk.WithDialer(s.dialer.dial),
+		zk.WithEventCallback(s.event), zk.WithLogInfo(false), zk.WithLogger(logger{h.log}))
+	if err != nil {
 		return core.E(op, core.Invalid, quorum, err)
 	}
 	h.store, h.RegisterServerHandler = s, netty.HandlerOf(s)
-	if user, password := c[keyUser], c[keyPassword]; user != "" {
-		s.acl = zk.DigestACL(zk.PermAll, user, password)
-		if _, err = do(ctx, s, func() (struct{}, error) { return struct{}{}, s.conn.AddAuth("digest", []byte(user+":"+password)) }); err != nil {
+	slow := time.AfterFunc(warnAfter, func() {
+		h.log.Warn("waiting for ZooKeeper", "quorum", quorum, "cause", s.dialer.lastFailure())
+	})
+	defer slow.Stop()
+	if user != "" && !sasl {
+		login := func() (struct{}, error) { return struct{}{}, s.conn.AddAuth("digest", []byte(user+":"+password)) }
+		if _, err = do(ctx, s, login); err != nil {
 			return errors.Join(core.E(op, core.KindOf(err), quorum, err), h.Shutdown())
 		}
 	}

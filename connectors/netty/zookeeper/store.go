@@ -3,9 +3,11 @@ package zookeeper
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -20,10 +22,11 @@ import (
 // cluster's registry. A transaction can check versions only, and these begin anew with a node that was deleted. So whoever deletes a node writes its parent
 // as well, and whoever checks a node checks its parent, too.
 type store struct {
-	conn *zk.Conn
-	root string
-	acl  []zk.ACL
-	wg   sync.WaitGroup // of calls
+	conn   *zk.Conn
+	dialer *dialer
+	root   string
+	acl    []zk.ACL
+	wg     sync.WaitGroup // of calls
 
 	mu      sync.Mutex
 	watches map[*watch]struct{}
@@ -54,19 +57,35 @@ func do[T any](ctx context.Context, s *store, call func() (T, error)) (T, error)
 		select {
 		case r := <-done:
 			if !errors.Is(r.err, zk.ErrConnectionClosed) && !errors.Is(r.err, zk.ErrSessionExpired) && !errors.Is(r.err, zk.ErrNoServer) && !errors.Is(r.err, zk.ErrSessionMoved) {
-				return r.value, r.err
+				return r.value, s.explain(r.err)
+			}
+			if err := s.dialer.lastFailure(); errors.Is(err, errRejected) {
+				return none, core.E("ask ZooKeeper", core.PermissionDenied, s.root, err)
 			}
 		case <-ctx.Done():
-			return none, core.E("ask ZooKeeper", core.Unavailable, s.root, context.Cause(ctx))
+			return none, s.unavailable(ctx)
 		}
 		again := time.NewTimer(pause)
 		select {
 		case <-again.C:
 		case <-ctx.Done():
 			again.Stop()
-			return none, core.E("ask ZooKeeper", core.Unavailable, s.root, context.Cause(ctx))
+			return none, s.unavailable(ctx)
 		}
 	}
+}
+
+func (s *store) unavailable(ctx context.Context) error {
+	return core.E("ask ZooKeeper", core.Unavailable, s.root, errors.Join(context.Cause(ctx), s.dialer.lastFailure()))
+}
+
+// explain adds the remedy to a refusal. The library knows the code of a server that requires SASL by its number only.
+func (s *store) explain(err error) error {
+	if errors.Is(err, zk.ErrNoAuth) || err != nil && strings.HasSuffix(err.Error(), strconv.Itoa(codeSASLRequired)) {
+		return core.E("ask ZooKeeper", core.PermissionDenied, s.root,
+			fmt.Errorf("access denied (%w): check %s, %s and %s", err, keyAuth, keyUser, keyPassword))
+	}
+	return err
 }
 
 func (s *store) makeRoot(ctx context.Context) error {
@@ -83,7 +102,17 @@ func (s *store) makeRoot(ctx context.Context) error {
 		if at != s.root {
 			acl = zk.WorldACL(zk.PermAll) // others may have theirs beside it
 		}
-		if _, err := do(ctx, s, func() (string, error) { return s.conn.Create(at, nil, 0, acl) }); err != nil && !errors.Is(err, zk.ErrNodeExists) {
+		_, err := do(ctx, s, func() (string, error) {
+			// Creating a node that exists is denied, too, where its parent is read-only, as above a chroot.
+			switch there, _, err := s.conn.Exists(at); {
+			case errors.Is(err, zk.ErrNoAuth):
+				return at, nil
+			case err != nil || there:
+				return at, err
+			}
+			return s.conn.Create(at, nil, 0, acl)
+		})
+		if err != nil && !errors.Is(err, zk.ErrNodeExists) {
 			return err
 		}
 	}

@@ -115,7 +115,7 @@ func TestWatchOutlivesTheServer(t *testing.T) {
 	}
 }
 
-// S-040 as far as the library can: with a password only who knows it sees and changes topics.
+// With the digest scheme, only clients that know the password see and change topics.
 func TestPassword(t *testing.T) {
 	c := netty.Configuration{keyQuorum: server(t, "start"), keyNamespace: "/guarded/topics", keyUser: "pipelines", keyPassword: "secret"}
 	ours := started(t, c)
@@ -137,9 +137,71 @@ func TestPassword(t *testing.T) {
 	}
 }
 
+func TestSASL(t *testing.T) {
+	quorum := server(t, "start")
+	as := func(user, password string) netty.Configuration {
+		return netty.Configuration{keyQuorum: quorum + "/sasl", keyAuth: "sasl", keyUser: user, keyPassword: password}
+	}
+	denied := func(c netty.Configuration, want string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		h := &handler{log: slog.New(slog.DiscardHandler)}
+		err := h.Start(ctx, c)
+		if err == nil {
+			_, _, err = h.Query(ctx, "orders")
+			shutdown(t, h)
+		}
+		if core.KindOf(err) != core.PermissionDenied || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v, want %q", c, err, want)
+		}
+	}
+	ours := started(t, as("pipelines", "secret"))
+	defer shutdown(t, ours)
+	if err := ours.CreateTopicNode(t.Context(), netty.Topic{Name: "orders", Job: core.JobID{7}}); err != nil {
+		t.Fatal(err)
+	}
+	acl, _, err := ours.(*handler).store.conn.GetACL("/sasl" + defaultNamespace + "/orders")
+	if err != nil || len(acl) != 1 || acl[0].Scheme != "sasl" || acl[0].ID != "pipelines" {
+		t.Errorf("ACL %v, %v", acl, err)
+	}
+	denied(as("pipelines", "wrong"), "SASL authentication failed")
+	denied(as("nobody", "secret"), "SASL authentication failed")
+	denied(as("other", `g"eheim`), "access denied")
+	denied(netty.Configuration{keyQuorum: quorum + "/sasl"}, "access denied")
+
+	// The new connection authenticates again, here with a server that takes nothing but SASL.
+	defer server(t, "stop")
+	t.Setenv("ZOOKEEPER_REQUIRE_SASL", "true")
+	server(t, "restart")
+	if there, err := ours.IsExist(t.Context(), "orders"); !there || err != nil {
+		t.Errorf("after a reconnect: %t, %v", there, err)
+	}
+	denied(as("pipelines", "wrong"), "SASL authentication failed")
+	denied(netty.Configuration{keyQuorum: quorum}, keyAuth)
+}
+
+func TestChrootAndAServerThatDoesNotResolve(t *testing.T) {
+	quorum := server(t, "start")
+	// The resolver refuses a name with an empty label without asking a name server.
+	inside := started(t, netty.Configuration{keyQuorum: "down..invalid:2181, " + quorum + "/tenant/a"})
+	defer shutdown(t, inside)
+	if err := inside.CreateTopicNode(t.Context(), netty.Topic{Name: "rooted", Job: core.JobID{7}}); err != nil {
+		t.Fatal(err)
+	}
+	for namespace, want := range map[string]bool{defaultNamespace: false, "/tenant/a" + defaultNamespace: true} {
+		outside := started(t, netty.Configuration{keyQuorum: quorum, keyNamespace: namespace})
+		if there, err := outside.IsExist(t.Context(), "rooted"); there != want || err != nil {
+			t.Errorf("in %s: %t, %v", namespace, there, err)
+		}
+		shutdown(t, outside)
+	}
+}
+
 func TestFaultsOfTheConfiguration(t *testing.T) {
 	for want, c := range map[string]netty.Configuration{
 		keyQuorum + " is not set": {},
+		keyAuth + " is sasl":      {keyQuorum: "127.0.0.1:1", keyAuth: "sasl"},
 		keyTimeout + ":":          {keyQuorum: "127.0.0.1:1", keyTimeout: "soon"},
 	} {
 		h := &handler{log: slog.New(slog.DiscardHandler)}

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # ZooKeeper: one server at 127.0.0.1:${ZOOKEEPER_PORT:-12181}, from Maven Central, on Java 17. restart keeps what it holds.
+# It accepts SASL (DIGEST-MD5) for the users in jaas.conf below, and nothing else if ZOOKEEPER_REQUIRE_SASL is true.
 . "$(dirname "$0")/lib.sh"
 VERSION=3.9.4 PORT=${ZOOKEEPER_PORT:-12181} TOP=$DATA/zookeeper
 JAVA=${JAVA:-java}
@@ -8,6 +9,7 @@ artifacts=(org.apache.zookeeper:zookeeper:$VERSION io.dropwizard.metrics:metrics
 answers() { [ "$(exec 3<>"/dev/tcp/127.0.0.1/$PORT" && printf ruok >&3 && timeout 2 cat <&3)" = imok ]; }
 run() {
   background zookeeper "$JAVA" -Xmx192m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "$LIB/zookeeper/*" \
+    "-Djava.security.auth.login.config=$TOP/jaas.conf" "-Dzookeeper.sessionRequireClientSASLAuth=${ZOOKEEPER_REQUIRE_SASL:-false}" \
     org.apache.zookeeper.server.quorum.QuorumPeerMain "$TOP/zoo.cfg"
   until_ok 120 answers || { tail -20 "$RUN/zookeeper.log" >&2; exit 1; }
   echo "127.0.0.1:$PORT"
@@ -29,6 +31,8 @@ start)
   command -v "$JAVA" >/dev/null || missing Java
   mkdir -p "$TOP"
   printf '%s\n' tickTime=500 "dataDir=$TOP" "clientPort=$PORT" clientPortAddress=127.0.0.1 admin.enableServer=false '4lw.commands.whitelist=ruok' >"$TOP/zoo.cfg"
+  echo authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider >>"$TOP/zoo.cfg"
+  echo 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_pipelines="secret" user_other="g\"eheim"; };' >"$TOP/jaas.conf"
   run ;;
 restart)
   end zookeeper
