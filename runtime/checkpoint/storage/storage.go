@@ -153,6 +153,9 @@ func (r *Registry) Split(location string) (parent, name string, err error) {
 	return u.String(), name, nil
 }
 
+// s3Aliases are the schemes by which Flink chooses between its S3 clients.
+var s3Aliases = [...]string{"s3a", "s3n", "s3p"}
+
 func (r *Registry) parse(location string) (*url.URL, error) {
 	switch {
 	case location == "":
@@ -169,6 +172,9 @@ func (r *Registry) parse(location string) (*url.URL, error) {
 		return &url.URL{Scheme: "file", Path: filepath.ToSlash(abs)}, nil
 	}
 	u, err := url.Parse(location)
+	if err == nil && slices.Contains(s3Aliases[:], u.Scheme) && !slices.Contains(r.Schemes(), u.Scheme) {
+		u.Scheme = "s3"
+	}
 	switch {
 	case err != nil:
 		return nil, invalid(location, errors.New("not a URL"))
@@ -182,7 +188,7 @@ func (r *Registry) parse(location string) (*url.URL, error) {
 		return nil, invalid(location, fmt.Errorf("files of host %q: wanted file:///path", u.Host))
 	case u.Scheme == "file" && u.RawQuery != "":
 		return nil, invalid(location, errors.New("a query (?) has no meaning for files"))
-	case u.Scheme != "file" && u.Host == "":
+	case u.Scheme != "file" && u.Scheme != "hdfs" && u.Host == "": // HDFS has a default file system
 		return nil, invalid(location, fmt.Errorf("no host or bucket: wanted %s://name/path", u.Scheme))
 	}
 	if u.Scheme == "file" {

@@ -7,6 +7,7 @@ package bucket
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -25,10 +26,12 @@ import (
 )
 
 const (
-	// A file of more than one part is uploaded while it is written, in parts of partSize by uploads at a time. S3 takes
-	// 10,000 parts, so this bounds a file at 80 GiB.
-	partSize = 8 << 20
-	uploads  = 2
+	// PartSize is the size of the parts in which a larger file is uploaded while it is written. S3 takes 10,000 parts,
+	// which limits a file to 78 GiB.
+	PartSize = 8 << 20
+
+	// writerKey is the metadata by which a writer recognizes its own object.
+	writerKey = "flinkgo-writer"
 
 	attempts  = 4
 	firstWait = 200 * time.Millisecond // doubled from attempt to attempt
@@ -40,10 +43,19 @@ const (
 type Open func(ctx context.Context, u *url.URL) (*blob.Bucket, error)
 
 // Scheme returns a scheme of buckets. Each is opened once, and closed with the scheme.
-func Scheme(open Open) storage.Scheme { return &scheme{open: open, buckets: map[string]*blob.Bucket{}} }
+func Scheme(open Open) storage.Scheme { return SchemeWith(open, nil) }
+
+// BeforeWrite adjusts an upload to b through the types of its driver; see blob.WriterOptions.
+type BeforeWrite func(b *blob.Bucket, as func(any) bool) error
+
+// SchemeWith is like Scheme, and calls before for each upload.
+func SchemeWith(open Open, before BeforeWrite) storage.Scheme {
+	return &scheme{open: open, before: before, buckets: map[string]*blob.Bucket{}}
+}
 
 type scheme struct {
-	open Open
+	open   Open
+	before BeforeWrite // may be nil
 
 	mu      sync.Mutex
 	buckets map[string]*blob.Bucket
@@ -63,7 +75,7 @@ func (s *scheme) Open(ctx context.Context, u *url.URL) (storage.Store, error) {
 		}
 		s.buckets[top.String()] = b
 	}
-	return &store{b, strings.Trim(u.Path, "/")}, nil
+	return &store{bucket: b, prefix: strings.Trim(u.Path, "/"), before: s.before}, nil
 }
 
 func (s *scheme) Close() error {
@@ -80,27 +92,37 @@ func (s *scheme) Close() error {
 type store struct {
 	bucket *blob.Bucket
 	prefix string
+	before BeforeWrite
 }
 
 func (s *store) key(name string) string { return path.Join(s.prefix, name) }
 
 func (s *store) Create(ctx context.Context, name string) (storage.Writer, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	w, err := s.bucket.NewWriter(ctx, s.key(name), &blob.WriterOptions{
-		BufferSize: partSize, MaxConcurrency: uploads, ContentType: "application/octet-stream", IfNotExist: true,
-	})
-	if err != nil {
-		cancel(nil)
-		return nil, translate(ctx, err)
+	w := &writer{bucket: s.bucket, key: s.key(name), id: rand.Text(), ctx: ctx, cancel: cancel}
+	options := &blob.WriterOptions{
+		BufferSize: PartSize, ContentType: "application/octet-stream", IfNotExist: true,
+		Metadata: map[string]string{writerKey: w.id},
 	}
-	return &writer{Writer: w, ctx: ctx, cancel: cancel}, nil
+	if s.before != nil {
+		options.BeforeWrite = func(as func(any) bool) error { return s.before(s.bucket, as) }
+	}
+	var err error
+	if w.Writer, err = s.bucket.NewWriter(ctx, w.key, options); err != nil {
+		err = translate(ctx, err)
+		cancel(nil)
+		return nil, err
+	}
+	return w, nil
 }
 
 type writer struct {
 	*blob.Writer
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	ended  bool
+	bucket  *blob.Bucket
+	key, id string
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	ended   bool
 }
 
 func (w *writer) Write(b []byte) (int, error) {
@@ -117,7 +139,26 @@ func (w *writer) Commit() error {
 	if w.ctx.Err() != nil { // or else Close would upload what there is
 		return errors.Join(context.Cause(w.ctx), ignoreCanceled(w.Close()))
 	}
-	return translate(w.ctx, w.Close())
+	err := translate(w.ctx, w.Close())
+	if !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) && !strings.Contains(fmt.Sprint(err), "NoSuchUpload") {
+		return err
+	}
+	// When a reply is lost, the client repeats its last request, which then finds the object there or the upload gone.
+	var owner string
+	check := withRetries(w.ctx, func() error {
+		a, err := w.bucket.Attributes(w.ctx, w.key)
+		if err == nil {
+			owner = a.Metadata[writerKey]
+		}
+		return err
+	})
+	switch {
+	case owner == w.id:
+		return nil
+	case check != nil && !errors.Is(check, fs.ErrNotExist):
+		return fmt.Errorf("find out whether the upload succeeded: %w", check)
+	}
+	return err
 }
 
 func (w *writer) Abort() error {

@@ -1,7 +1,7 @@
 // Package s3 keeps checkpoints in S3 and what speaks its protocol: s3://bucket/path.
 //
 // Region, keys and profile come from the environment and files that the AWS SDK reads (AWS_REGION, AWS_ACCESS_KEY_ID,
-// AWS_SECRET_ACCESS_KEY, AWS_PROFILE, AWS_ENDPOINT_URL_S3, ...). For other servers the query of the URL may have what
+// AWS_SECRET_ACCESS_KEY, AWS_PROFILE, AWS_ENDPOINT_URL_S3, ...), which the s3.* options set. For other servers the query of the URL may have what
 // gocloud.dev documents: region, endpoint, use_path_style or s3ForcePathStyle, disable_https, ssetype, kmskeyid, dualstack, fips,
 // anonymous, request_checksum_calculation, response_checksum_validation. For example
 // s3://checkpoints/jobs?endpoint=http://storage:9000&use_path_style=true&region=us-east-1.
@@ -9,12 +9,17 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
+	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage/bucket"
 	"gocloud.dev/blob"
@@ -22,7 +27,30 @@ import (
 )
 
 // Scheme returns the scheme s3.
-func Scheme() storage.Scheme { return bucket.Scheme(open) }
+func Scheme() storage.Scheme { return bucket.SchemeWith(open, tuneUpload) }
+
+// pathStyleVariable carries the option s3.path.style.access, for which the AWS SDK has no variable.
+const pathStyleVariable = "FLINKGO_S3_PATH_STYLE_ACCESS"
+
+// abortTimeout bounds the request that removes the parts of a failed upload.
+const abortTimeout = 20 * time.Second
+
+// tuneUpload replaces the uploader. The default one buffers about 47 MiB per file, and leaves the parts of a canceled
+// upload behind because it aborts with the canceled context.
+func tuneUpload(b *blob.Bucket, as func(any) bool) error {
+	var client *awss3.Client
+	var uploader *transfermanager.Client
+	if !b.As(&client) || !as(&uploader) {
+		return errors.New("the S3 driver does not expose its uploader")
+	}
+	*uploader = *transfermanager.New(client, func(o *transfermanager.Options) {
+		o.RequestChecksumCalculation = client.Options().RequestChecksumCalculation
+		o.PartSizeBytes, o.MultipartUploadThreshold = bucket.PartSize, bucket.PartSize
+		o.Concurrency = 1 // one part is sent while the next is filled
+		o.FailTimeout = abortTimeout
+	})
+	return nil
+}
 
 // allowed are the settings that a URL may have. Which identity is used is not for a URL to say.
 var allowed = [...]string{"region", "endpoint", "use_path_style", "s3ForcePathStyle", "disable_https", "ssetype", "kmskeyid", "dualstack", "fips",
@@ -39,7 +67,24 @@ func open(ctx context.Context, u *url.URL) (*blob.Bucket, error) {
 			return nil, err
 		}
 	}
-	return (&s3blob.URLOpener{}).OpenBucketURL(ctx, u)
+	query := u.Query()
+	if v := os.Getenv(pathStyleVariable); v != "" && !query.Has("use_path_style") && !query.Has("s3ForcePathStyle") {
+		query.Set("use_path_style", v)
+	}
+	openWith := func() (*blob.Bucket, error) {
+		return (&s3blob.URLOpener{}).OpenBucketURL(ctx, &url.URL{Scheme: u.Scheme, Host: u.Host, RawQuery: query.Encode()})
+	}
+	b, err := openWith()
+	var client *awss3.Client
+	if err != nil || !b.As(&client) || client.Options().Region != "" {
+		return b, err
+	}
+	_ = b.Close() // nothing was opened yet
+	if client.Options().BaseEndpoint == nil && !query.Has("endpoint") {
+		return nil, errors.New("no AWS region: set s3.endpoint.region or AWS_REGION")
+	}
+	query.Set("region", "us-east-1") // what S3-compatible servers expect by default
+	return openWith()
 }
 
 // checkEndpoint refuses what is no address of a server, and link-local ones, where clouds keep credentials (SEC-15).

@@ -1,0 +1,222 @@
+package hdfs
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// A NameNode offers a dead DataNode for about ten minutes. Hadoop's client therefore lists the nodes that failed it in
+// each addBlock request. The Go library cannot, so the connections in this file watch its messages and add that list.
+
+// exclusionTime is Hadoop's default of dfs.client.write.exclude.nodes.cache.expiry.interval.millis.
+const exclusionTime = 10 * time.Minute
+
+// Field numbers in Hadoop's protocol.
+const (
+	fieldMethodName   = 1 // RequestHeaderProto
+	fieldExcludeNodes = 4 // AddBlockRequestProto
+	fieldBlock        = 1 // AddBlockResponseProto
+	fieldLocations    = 3 // LocatedBlockProto
+	fieldID           = 1 // DatanodeInfoProto
+	fieldIPAddress    = 1 // DatanodeIDProto
+	fieldHostName     = 2
+	fieldTransferPort = 4
+	fieldStatus       = 1 // BlockOpResponseProto
+	fieldFirstBadLink = 2
+)
+
+// dataNode is an encoded DatanodeInfoProto.
+type dataNode []byte
+
+// address is host:port with the host from the given field.
+func (n dataNode) address(host protowire.Number) string {
+	id := field(n, fieldID)
+	port, _ := protowire.ConsumeVarint(field(id, fieldTransferPort))
+	return fmt.Sprintf("%s:%d", field(id, host), port)
+}
+
+// exclusions are the DataNodes that are not written to.
+type exclusions struct {
+	mu    sync.Mutex
+	nodes map[string]exclusion // by address
+}
+
+type exclusion struct {
+	node  dataNode
+	until time.Time
+}
+
+func (e *exclusions) add(n dataNode) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.nodes == nil {
+		e.nodes = map[string]exclusion{}
+	}
+	e.nodes[n.address(fieldIPAddress)] = exclusion{n, time.Now().Add(exclusionTime)}
+}
+
+func (e *exclusions) clear() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	clear(e.nodes)
+}
+
+// appendTo adds the nodes to an encoded AddBlockRequestProto.
+func (e *exclusions) appendTo(request []byte) []byte {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	maps.DeleteFunc(e.nodes, func(_ string, x exclusion) bool { return time.Now().After(x.until) })
+	for _, x := range e.nodes {
+		request = protowire.AppendBytes(protowire.AppendTag(request, fieldExcludeNodes, protowire.BytesType), x.node)
+	}
+	return request
+}
+
+// pipeline is what a session has seen of the block that it is writing.
+type pipeline struct {
+	refused bool       // the NameNode assigned no DataNodes
+	nodes   []dataNode // that it assigned
+	ready   bool       // all of them accepted the block
+	badLink string     // the address of the one that did not, if the first node named it
+}
+
+// blame updates the exclusions after a failed write. A failure in the middle of a block names no node; if a node is
+// down, the next attempt finds it when it sets up its pipeline.
+func (c *session) blame() {
+	c.mu.Lock()
+	p := c.pipeline
+	c.mu.Unlock()
+	switch {
+	case p.refused: // perhaps too few nodes are left, and some have recovered
+		c.store.cluster.excluded.clear()
+	case len(p.nodes) > 0 && !p.ready:
+		bad := slices.IndexFunc(p.nodes, func(n dataNode) bool {
+			return p.badLink == n.address(fieldIPAddress) || p.badLink == n.address(fieldHostName)
+		})
+		c.store.cluster.excluded.add(p.nodes[max(bad, 0)])
+	}
+}
+
+// nameNodeConn adds the exclusions to addBlock requests and notes the DataNodes in their replies. The library writes
+// each request in one piece and reads the reply before it sends the next.
+type nameNodeConn struct {
+	*conn
+	adding bool   // the pending request is addBlock
+	reply  []byte // to it, so far
+}
+
+func (c *nameNodeConn) Write(packet []byte) (int, error) {
+	parts := messages(packet[min(4, len(packet)):]) // RPC header, request header, request
+	c.adding, c.reply = len(parts) == 3 && string(field(parts[1], fieldMethodName)) == "addBlock", nil
+	if !c.adding {
+		return c.conn.Write(packet)
+	}
+	parts[2] = c.session.store.cluster.excluded.appendTo(bytes.Clone(parts[2]))
+	changed := make([]byte, 4)
+	for _, part := range parts {
+		changed = protowire.AppendBytes(changed, part)
+	}
+	binary.BigEndian.PutUint32(changed, uint32(len(changed)-4))
+	if _, err := c.conn.Write(changed); err != nil {
+		return 0, err
+	}
+	return len(packet), nil
+}
+
+func (c *nameNodeConn) Read(b []byte) (int, error) {
+	n, err := c.conn.Read(b)
+	if err != nil {
+		_ = c.Close() // or the library would take a late reply for that of its next request
+	}
+	s := c.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.broken = s.broken || err != nil
+	if !c.adding {
+		return n, err
+	}
+	if c.reply = append(c.reply, b[:n]...); len(c.reply) > 4 && len(c.reply)-4 == int(binary.BigEndian.Uint32(c.reply)) {
+		s.pipeline = pipeline{}
+		if parts := messages(c.reply[4:]); len(parts) == 2 { // RPC header, response
+			for _, node := range fields(field(parts[1], fieldBlock), fieldLocations) {
+				s.pipeline.nodes = append(s.pipeline.nodes, node)
+			}
+		}
+		s.pipeline.refused = len(s.pipeline.nodes) == 0
+	}
+	return n, err
+}
+
+// dataNodeConn notes the first reply of a DataNode, which reports whether the pipeline was set up.
+type dataNodeConn struct {
+	*conn
+	reply []byte
+	seen  bool
+}
+
+// maxSetupReply bounds what is kept of a reply that does not parse, such as an encrypted one.
+const maxSetupReply = 64 << 10
+
+func (c *dataNodeConn) Read(b []byte) (int, error) {
+	n, err := c.conn.Read(b)
+	if c.seen {
+		return n, err
+	}
+	c.reply = append(c.reply, b[:n]...)
+	reply, length := protowire.ConsumeBytes(c.reply)
+	if c.seen = length > 0 || len(c.reply) > maxSetupReply; c.seen {
+		c.session.mu.Lock()
+		defer c.session.mu.Unlock()
+		c.session.pipeline.ready = bytes.Equal(field(reply, fieldStatus), []byte{0})
+		c.session.pipeline.badLink = string(field(reply, fieldFirstBadLink))
+	}
+	return n, err
+}
+
+// messages splits a sequence of length-prefixed messages. It returns nil if b is something else.
+func messages(b []byte) [][]byte {
+	var all [][]byte
+	for len(b) > 0 {
+		m, n := protowire.ConsumeBytes(b)
+		if n < 0 {
+			return nil
+		}
+		all, b = append(all, m), b[n:]
+	}
+	return all
+}
+
+// fields returns the values of a field: the content if it is length-prefixed, otherwise its encoding.
+func fields(message []byte, want protowire.Number) [][]byte {
+	var values [][]byte
+	for len(message) > 0 {
+		number, kind, n := protowire.ConsumeField(message)
+		if n < 0 {
+			break
+		}
+		if number == want {
+			_, _, tag := protowire.ConsumeTag(message)
+			value := message[tag:n]
+			if kind == protowire.BytesType {
+				value, _ = protowire.ConsumeBytes(value)
+			}
+			values = append(values, value)
+		}
+		message = message[n:]
+	}
+	return values
+}
+
+func field(message []byte, want protowire.Number) []byte {
+	if values := fields(message, want); len(values) > 0 {
+		return values[0]
+	}
+	return nil
+}

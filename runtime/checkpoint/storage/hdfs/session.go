@@ -1,0 +1,216 @@
+package hdfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/colinmarc/hdfs/v2"
+)
+
+const (
+	dialTimeout = 20 * time.Second
+	// hedgeDelay is how long a NameNode may be silent before the next one is asked as well.
+	hedgeDelay = time.Second
+	// attempts bounds how often a read or a NameNode operation is tried.
+	attempts = 3
+)
+
+// cluster is what the sessions with one HDFS cluster learn about its servers.
+type cluster struct {
+	active   atomic.Int64 // index of the NameNode that answered last
+	excluded exclusions
+}
+
+// session is a client for one file or operation. The library has neither contexts nor timeouts, so the session owns the
+// connections: it sets their deadlines, and closes them when its context ends.
+type session struct {
+	*hdfs.Client
+	store *store
+	ctx   context.Context
+	stop  func() bool
+
+	dialing   context.Context // ends when the connections are closed
+	stopDials context.CancelFunc
+
+	mu       sync.Mutex
+	conns    map[*conn]bool
+	nameNode string // the address dialed last
+	broken   bool   // a connection to a NameNode failed
+	pipeline pipeline
+}
+
+// connect returns a session with the active NameNode. One that hangs or is unreachable delays it by hedgeDelay, once.
+func (s *store) connect(ctx context.Context) (*session, error) {
+	n, first := len(s.options.Addresses), int(s.cluster.active.Load())
+	type result struct {
+		session *session
+		err     error
+	}
+	results := make(chan result, n)
+	var started []*session
+	var winner *session
+	var errs []error
+	for winner == nil && len(errs) < n {
+		var hedge <-chan time.Time
+		if len(started) < n {
+			c, at := &session{store: s, ctx: ctx, conns: map[*conn]bool{}}, (first+len(started))%n
+			c.dialing, c.stopDials = context.WithCancel(ctx)
+			c.stop = context.AfterFunc(ctx, c.closeConns)
+			started = append(started, c)
+			go func() { results <- result{c, c.open(at)} }()
+			hedge = time.After(hedgeDelay)
+		}
+		select {
+		case <-hedge:
+		case r := <-results:
+			if r.err == nil {
+				winner = r.session
+			} else {
+				errs = append(errs, r.err)
+			}
+		}
+	}
+	losers := slices.DeleteFunc(started, func(c *session) bool { return c == winner })
+	for _, c := range losers {
+		c.closeConns()
+	}
+	for range len(losers) - len(errs) {
+		<-results
+	}
+	for _, c := range losers {
+		c.end()
+	}
+	if winner == nil {
+		return nil, losers[0].failed(errors.Join(errs...))
+	}
+	winner.mu.Lock()
+	defer winner.mu.Unlock()
+	s.cluster.active.Store(int64(slices.Index(s.options.Addresses, winner.nameNode)))
+	return winner, nil
+}
+
+// open makes the client, which begins with the NameNode at index first and moves on from a standby by itself.
+func (c *session) open(first int) (err error) {
+	o := c.store.options
+	o.Addresses = slices.Concat(o.Addresses[first:], o.Addresses[:first])
+	o.NamenodeDialFunc, o.DatanodeDialFunc = c.dialNameNode, c.dialDataNode
+	if c.Client, err = hdfs.NewClient(o); err != nil || len(o.Addresses) == 1 {
+		return err
+	}
+	_, err = c.Stat("/")
+	return err
+}
+
+func (c *session) dialNameNode(_ context.Context, network, addr string) (net.Conn, error) {
+	c.mu.Lock()
+	c.nameNode = addr
+	c.mu.Unlock()
+	conn, err := c.dial(network, addr, c.store.timeout)
+	if err != nil {
+		return nil, err
+	}
+	return &nameNodeConn{conn: conn}, nil
+}
+
+func (c *session) dialDataNode(_ context.Context, network, addr string) (net.Conn, error) {
+	// A DataNode waits for the next one in the pipeline first, and then names it.
+	conn, err := c.dial(network, addr, c.store.timeout+c.store.timeout/2)
+	if err != nil {
+		return nil, err
+	}
+	return &dataNodeConn{conn: conn}, nil
+}
+
+func (c *session) dial(network, addr string, timeout time.Duration) (*conn, error) {
+	raw, err := (&net.Dialer{Timeout: min(dialTimeout, timeout)}).DialContext(c.dialing, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.dialing.Err() != nil {
+		return nil, errors.Join(net.ErrClosed, raw.Close())
+	}
+	conn := &conn{Conn: raw, session: c, timeout: timeout}
+	c.conns[conn] = true
+	return conn, nil
+}
+
+func (c *session) closeConns() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stopDials()
+	for conn := range c.conns {
+		_ = conn.Conn.Close()
+	}
+}
+
+// end closes the session. Nothing depends on how that goes.
+func (c *session) end() {
+	c.stop()
+	c.closeConns()
+	if c.Client != nil {
+		_ = c.Close()
+	}
+}
+
+// failed names the end of the context as the cause of the error that followed from it.
+func (c *session) failed(err error) error {
+	if err != nil && c.ctx.Err() != nil {
+		return fmt.Errorf("%w: %w", context.Cause(c.ctx), err)
+	}
+	return err
+}
+
+// lostNameNode reports whether an operation is worth repeating in a new session.
+func (c *session) lostNameNode() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.broken && c.ctx.Err() == nil
+}
+
+// do runs an idempotent operation in a session of its own, and repeats it if the NameNode was lost meanwhile.
+func (s *store) do(ctx context.Context, f func(c *session) error) error {
+	for n := 1; ; n++ {
+		c, err := s.connect(ctx)
+		if err != nil {
+			return err
+		}
+		err = c.failed(f(c))
+		again := err != nil && n < attempts && c.lostNameNode()
+		c.end()
+		if !again {
+			return err
+		}
+	}
+}
+
+// conn is a connection on which each read and write has a timeout.
+type conn struct {
+	net.Conn
+	session *session
+	timeout time.Duration
+}
+
+func (c *conn) Read(b []byte) (int, error) {
+	_ = c.SetReadDeadline(time.Now().Add(c.timeout)) // if it fails, so does the read
+	return c.Conn.Read(b)
+}
+
+func (c *conn) Write(b []byte) (int, error) {
+	_ = c.SetWriteDeadline(time.Now().Add(c.timeout)) // if it fails, so does the write
+	return c.Conn.Write(b)
+}
+
+func (c *conn) Close() error {
+	c.session.mu.Lock()
+	delete(c.session.conns, c)
+	c.session.mu.Unlock()
+	return c.Conn.Close()
+}
