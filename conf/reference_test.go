@@ -45,11 +45,11 @@ Keys and defaults follow Flink. 'flink-go config' prints each effective value an
    'MAX_LOG_FILE_NUMBER'.
 5. '-D key=value'.
 
-Durations take 'd h min s ms us ns' (default 'ms'), and sizes 'b kb mb gb tb' (powers of 1024). Lists are 'a;b;c' or
+Durations take 'd h min s ms us ns' (default 'ms') or 'PT1M', and sizes 'b kb mb gb tb' (powers of 1024). Lists are 'a;b;c' or
 YAML lists, and maps 'k1:v1,k2:v2' or one subkey per entry. From a port range ('50100-50200') the first free port is
 used. Enums ignore case, dashes and underscores.
 
-Invalid, contradictory or duplicate values stop the process, and each is reported with its file and line. Unknown keys
+Invalid or contradictory effective values stop the process, and each is reported with its file and line. Unknown keys
 and unsupported Flink keys cause a warning; JVM keys are ignored. Values are masked if their key contains password,
 secret, token or a similar word.
 `
