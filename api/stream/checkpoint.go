@@ -92,6 +92,13 @@ type CheckpointListener interface {
 	NotifyCheckpointComplete(checkpoint int64) error
 }
 
+// CheckpointAbortListener is for a Writer, Reader, SubtaskReader or Processor that wants to know when a checkpoint has
+// failed or expired. A notice may be lost, and may be of a checkpoint that the subtask never saw. The next completed
+// checkpoint covers the aborted one, so prepared transactions must be kept.
+type CheckpointAbortListener interface {
+	NotifyCheckpointAborted(checkpoint int64) error
+}
+
 // Checkpointing tells whether the job takes checkpoints by itself.
 func (c *RuntimeContext) Checkpointing() bool { return c.op.Checkpointing }
 
@@ -104,16 +111,21 @@ func (c *RuntimeContext) RestoredCheckpoint() (id int64, ok bool) {
 	return c.op.Restored.Checkpoint, true
 }
 
-// snapshot writes the operator state, after object had its say; object may be nil.
-func (c *RuntimeContext) snapshot(w snapshot.Writer, b *operator.Barrier, object any) error {
+// snapshotObject calls SnapshotState of an object that has it.
+func (c *RuntimeContext) snapshotObject(w snapshot.Writer, b *operator.Barrier, object any) error {
 	if f, ok := object.(CheckpointedFunction); ok {
 		c.Enter()
 		if err := f.SnapshotState(&SnapshotContext{c, b, w}); err != nil {
 			return c.failed("snapshot state", err)
 		}
 	}
-	if c.states == nil {
-		return nil
+	return nil
+}
+
+// snapshot writes the operator state, after object had its say; object may be nil.
+func (c *RuntimeContext) snapshot(w snapshot.Writer, b *operator.Barrier, object any) error {
+	if err := c.snapshotObject(w, b, object); err != nil || c.states == nil {
+		return err
 	}
 	if err := c.states.Snapshot(c.op.Operator, w); err != nil {
 		return c.failed("snapshot state", err)
@@ -141,6 +153,19 @@ func (c *RuntimeContext) completed(checkpoint int64, object any) error {
 	c.Enter()
 	if err := l.NotifyCheckpointComplete(checkpoint); err != nil {
 		return c.failed(fmt.Sprintf("completion of checkpoint %d", checkpoint), err)
+	}
+	return nil
+}
+
+// aborted tells object of an aborted checkpoint if it listens.
+func (c *RuntimeContext) aborted(checkpoint int64, object any) error {
+	l, ok := object.(CheckpointAbortListener)
+	if !ok {
+		return nil
+	}
+	c.Enter()
+	if err := l.NotifyCheckpointAborted(checkpoint); err != nil {
+		return c.failed(fmt.Sprintf("abort of checkpoint %d", checkpoint), err)
 	}
 	return nil
 }

@@ -59,6 +59,8 @@ func (h hooks) Snapshot(w snapshot.Writer, b *operator.Barrier, object any) erro
 	return SnapshotObject(h.ctx, w, b, object)
 }
 
+func (h hooks) Aborted(checkpoint int64, object any) error { return h.ctx.aborted(checkpoint, object) }
+
 func (h hooks) Completed(checkpoint int64, object any) error {
 	return CheckpointCompleted(h.ctx, checkpoint, object)
 }

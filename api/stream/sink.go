@@ -66,7 +66,14 @@ func To[T any](s *Stream[T], sink Sink[T]) *StreamSink {
 			return withOptionalMethods(operators.Writer{Output: w, Object: w}), err
 		}), nil
 	})
-	n.Name, n.Emission = sinkName(sink), operator.EmissionOne
+	return n.describeSink(sinkInfo(sink))
+}
+
+func (n *node) describeSink(info SinkInfo) *StreamSink {
+	n.Name, n.Emission = cleanName(info.Name, "Sink"), operator.EmissionOne
+	for _, f := range info.Faults {
+		n.fault("sink %q: %s", n.Name, f)
+	}
 	return &StreamSink{n}
 }
 

@@ -45,7 +45,8 @@ type Source[T any] struct {
 
 	// Enumerate discovers splits and hands them to found, in as many calls as it likes. It runs in subtask 0 on a
 	// goroutine of its own, so it may block; of ctx it uses what says where it is, Log, and Context, which ends with the
-	// attempt. A bounded source returns when all splits were found, an unbounded one when no more will come. Splits
+	// attempt. A bounded source returns when all splits were found, an unbounded one when no more will come, not
+	// even for jobs restored from its savepoints. Splits
 	// found again after a restart must have the same ids; Parallelism of ctx is then that of the first time. Report
 	// splits that exist together in one call: a split holds back the watermark only once it is reported.
 	Enumerate func(ctx *RuntimeContext, found func(splits ...Split)) error
@@ -54,6 +55,18 @@ type Source[T any] struct {
 	// reads them in the order of event time, has up to 64 open, and may close a reader that is a Positioner and open
 	// the split again at that position.
 	OpenSplit func(ctx *RuntimeContext, split Split) (Reader[T], error)
+	// OpenSubtask replaces OpenSplit where the splits of a subtask share something, such as a connection. It runs on the
+	// task's goroutine when the subtask starts.
+	OpenSubtask func(ctx *RuntimeContext) (SubtaskReader[T], error)
+	// Interleaved makes a bounded source read like an unbounded one: each subtask has all its splits open.
+	Interleaved bool
+	// Owner chooses the subtask, from 0 to parallelism-1, that reads a new split. Without it, and after a rescale, splits
+	// are distributed evenly. It runs on the goroutine of Enumerate.
+	Owner func(split Split, parallelism int) int
+	// FullListings says that each call of found reports all splits that exist now. The ids that are missing from it are
+	// forgotten after the next checkpoint, so state does not grow with the age of the job. Their splits are still read to
+	// the end, and an id that comes back later is a new split.
+	FullListings bool
 
 	// FreshRecords promises that readers neither keep nor reuse the slices, maps and pointers of a record, which saves
 	// the runtime a deep copy.
@@ -80,8 +93,32 @@ type Reader[T any] interface {
 	Close() error
 }
 
+// SubtaskReader opens the splits of one subtask, see Source.OpenSubtask. All methods run on the task's goroutine. It
+// may be a CheckpointedFunction, a CheckpointListener and a CheckpointAbortListener, and is notified also when its
+// readers have ended. If it has the method Unfinished of a PatientWriter, the subtask waits for checkpoints at the end
+// of its input while that returns true.
+type SubtaskReader[T any] interface {
+	// OpenSplit is as Source.OpenSplit.
+	OpenSplit(split Split) (Reader[T], error)
+	// Close is called once, after all readers were closed.
+	Close() error
+}
+
+// Pauser is for a Reader that fetches ahead. Between Pause and Resume, watermark alignment does not call Next.
+type Pauser interface {
+	Pause()
+	Resume()
+}
+
+// Waker is for a Reader that knows when it has records again. After Next has returned Idle or Waiting, it is not called
+// again before wake is, from any goroutine. SetWake is called before the first Next.
+type Waker interface {
+	SetWake(wake func())
+}
+
 // Positioner is for a Reader that can resume where another one stopped: with it a source takes part in checkpoints.
 // Without it a split, or what a subtask of an uncoordinated source reads, is read from its beginning after a failure.
+// A reader that is a CheckpointedFunction learns the checkpoint's ID from SnapshotState, just before Position.
 type Positioner interface {
 	// Position is where the next record will be read, for Split.Position or RuntimeContext.RestoredPosition. It is
 	// called on the task's goroutine before or between calls of Next, and must not be nil.
@@ -101,6 +138,9 @@ const (
 	Mark Status = -3
 	// Rest says that the reader does not hold back event time until its next Record or Mark.
 	Rest Status = -4
+	// Waiting is like Idle for a reader whose input may have records that have not arrived, such as during an outage of
+	// its server. The idle timeout does not run, so the reader keeps holding back event time.
+	Waiting Status = -5
 )
 
 // IdleUntil is the status of a reader that has no record before t.
@@ -116,8 +156,10 @@ func From[T any](env *Env, src Source[T]) *Stream[T] {
 	switch {
 	case src.Enumerate == nil && src.Open == nil:
 		n.fault("source %q has neither Open nor Enumerate", name)
-	case src.Enumerate != nil && src.OpenSplit == nil:
+	case src.Enumerate != nil && src.OpenSplit == nil && src.OpenSubtask == nil:
 		n.fault("source %q has Enumerate but no OpenSplit", name)
+	case src.OpenSubtask != nil && (src.Enumerate == nil || src.OpenSplit != nil):
+		n.fault("source %q has OpenSubtask, which needs Enumerate and replaces OpenSplit", name)
 	case src.Enumerate != nil && src.Provisional:
 		n.fault("source %q has Enumerate and is Provisional: only a source with Open can be", name)
 	}
@@ -132,9 +174,17 @@ func From[T any](env *Env, src Source[T]) *Stream[T] {
 	}
 	n.source = &sourceNode{
 		name: src.Name, bounded: src.Bounded, redistribute: src.Redistribute, provisional: src.Provisional,
+		interleaved: src.Interleaved, fullListings: src.FullListings, owner: src.Owner,
 		enumerate: src.Enumerate,
 		open:      func(ctx *RuntimeContext) (sources.Reader, error) { return src.Open(ctx) },
 		openSplit: func(ctx *RuntimeContext, s Split) (sources.Reader, error) { return src.OpenSplit(ctx, s) },
+	}
+	if src.OpenSubtask != nil {
+		n.source.openSubtask = func(ctx *RuntimeContext) (sources.Subtask, error) {
+			r, err := src.OpenSubtask(ctx)
+			open := func(s sources.Split) (sources.Reader, error) { return r.OpenSplit(Split(s)) }
+			return sources.Subtask{Object: r, OpenSplit: open}, err
+		}
 	}
 	n.New = func(op *operator.Context, outs []any) (operator.Instance, error) {
 		ctx, records, out := newRuntimeContext(op), reflect.TypeFor[T](), outs[0].(operator.Node[T])

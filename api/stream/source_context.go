@@ -7,9 +7,9 @@ import (
 
 // sourceContext is the part of a RuntimeContext that only sources have.
 type sourceContext struct {
-	restored sources.Positions
-	timed    bool
-	drops    map[string]*drops.Reporter // by metric
+	restored    sources.Positions
+	enumeration sources.Enumeration
+	drops       map[string]*drops.Reporter // by metric
 }
 
 func (c *RuntimeContext) ofSource() *sourceContext {
@@ -34,7 +34,14 @@ func (c *RuntimeContext) RestoredPositions() [][]byte {
 
 // SplitWatermarks tells Source.Enumerate whether each split has a watermark. If so, a split must not combine inputs
 // that are each in time order but not together, such as several files.
-func (c *RuntimeContext) SplitWatermarks() bool { return c.ofSource().timed }
+func (c *RuntimeContext) SplitWatermarks() bool { return c.ofSource().enumeration.Timed }
+
+// DiscoveryState is, for Source.Enumerate, the value of SetDiscoveryState in the restored checkpoint, nil if none.
+func (c *RuntimeContext) DiscoveryState() []byte { return c.ofSource().enumeration.State }
+
+// SetDiscoveryState stores a small state of Source.Enumerate, such as a cursor. It enters checkpoints only together with
+// the splits that were reported before the call, so a restore may return an older value.
+func (c *RuntimeContext) SetDiscoveryState(state []byte) { c.ofSource().enumeration.SetState(state) }
 
 // ReportMalformed tells the user that a reader skipped n records that it could not decode: in the metric
 // skippedRecords, in a rate-limited warning that quotes detail, and in the job's result. A reader that leaves the

@@ -12,10 +12,13 @@ import (
 type sourceNode struct {
 	name                               string
 	bounded, redistribute, provisional bool
+	interleaved, fullListings          bool
 
-	open      func(*RuntimeContext) (sources.Reader, error)
-	openSplit func(*RuntimeContext, Split) (sources.Reader, error)
-	enumerate func(*RuntimeContext, func(...Split)) error
+	open        func(*RuntimeContext) (sources.Reader, error)
+	openSplit   func(*RuntimeContext, Split) (sources.Reader, error)
+	enumerate   func(*RuntimeContext, func(...Split)) error
+	openSubtask func(*RuntimeContext) (sources.Subtask, error)
+	owner       func(Split, int) int
 
 	strategy *sources.Strategy // nil: EventTime was not called on it
 	millis   any               // the func(*T) int64 of the strategy
@@ -41,6 +44,7 @@ func newSourceOperator(n *node, ctx *RuntimeContext, host sources.Host, read rea
 	cfg := sources.Config{
 		Host: host, Name: src.name, Bounded: src.bounded, Redistribute: src.redistribute, Provisional: src.provisional,
 		Strategy: src.strategy, Pace: n.env.pace(), Link: &src.link, Read: read,
+		Interleaved: src.interleaved, FullListings: src.fullListings,
 		Open: func(restored sources.Positions) (sources.Reader, error) {
 			ctx.source.restored = restored
 			return src.open(ctx)
@@ -48,7 +52,7 @@ func newSourceOperator(n *node, ctx *RuntimeContext, host sources.Host, read rea
 		OpenSplit: func(s sources.Split) (sources.Reader, error) { return src.openSplit(ctx, Split(s)) },
 		Runtime: sources.Runtime{
 			Tolerates: ctx.tolerates, Opened: ctx.opened, Snapshot: ctx.snapshot, Completed: ctx.completed,
-			Settle: ctx.Settle,
+			Settle: ctx.Settle, SnapshotObject: ctx.snapshotObject, Aborted: ctx.aborted,
 			Checkpointed: func(object any) bool {
 				_, ok := object.(CheckpointedFunction)
 				return ok
@@ -59,17 +63,23 @@ func newSourceOperator(n *node, ctx *RuntimeContext, host sources.Host, read rea
 	if src.enumerate != nil {
 		cfg.Enumerate = src.discover
 	}
+	if src.openSubtask != nil {
+		cfg.OpenSubtask = func() (sources.Subtask, error) { return src.openSubtask(ctx) }
+	}
+	if src.owner != nil {
+		cfg.Owner = func(s sources.Split, parallelism int) int { return src.owner(Split(s), parallelism) }
+	}
 	o := sourceOperator{sources.New(cfg), host.Type}
 	return operator.Instance{Source: o, Lifecycle: o.Source}
 }
 
-func (src *sourceNode) discover(op *operator.Context, timed bool, found func([]sources.Split)) error {
-	return src.enumerate(&RuntimeContext{op: op, source: &sourceContext{timed: timed}}, func(splits ...Split) {
+func (src *sourceNode) discover(op *operator.Context, e sources.Enumeration) error {
+	return src.enumerate(&RuntimeContext{op: op, source: &sourceContext{enumeration: e}}, func(splits ...Split) {
 		converted := make([]sources.Split, len(splits))
 		for i, s := range splits {
 			converted[i] = sources.Split(s)
 		}
-		found(converted)
+		e.Found(converted)
 	})
 }
 

@@ -21,8 +21,15 @@ type Transactional interface {
 	Prepare() ([]Prepared, error)
 	// Commit makes a transaction visible. It is called on a goroutine of its own, for one transaction at a time and in
 	// their order, and must use nothing that Write and Prepare use. After an error it is called again, perhaps in
-	// another subtask of another attempt: also when it had been committed. ctx ends with the attempt.
+	// another subtask of another attempt: also when it had been committed. ctx ends with the attempt. An error that is
+	// Permanent fails the job at once.
 	Commit(ctx context.Context, t Transaction) error
+}
+
+// CheckpointPreparer is for a Transactional that needs the checkpoint's ID. PrepareCheckpoint is called in place of
+// Prepare. The ID is 0 at the end of a job without checkpoints.
+type CheckpointPreparer interface {
+	PrepareCheckpoint(checkpoint int64) ([]Prepared, error)
 }
 
 // Prepared is a transaction as Prepare returns it.
@@ -57,8 +64,13 @@ func (c *RuntimeContext) RestoredTransactions() ([]Transaction, error) {
 // twoPhaseCommit is a Transactional as an operators.Transactional.
 type twoPhaseCommit struct{ writer Transactional }
 
-func (c twoPhaseCommit) Prepare() (all []operators.Prepared, err error) {
-	prepared, err := c.writer.Prepare()
+func (c twoPhaseCommit) Prepare(checkpoint int64) (all []operators.Prepared, err error) {
+	var prepared []Prepared
+	if w, ok := c.writer.(CheckpointPreparer); ok {
+		prepared, err = w.PrepareCheckpoint(checkpoint)
+	} else {
+		prepared, err = c.writer.Prepare()
+	}
 	for _, p := range prepared {
 		all = append(all, operators.Prepared(p))
 	}

@@ -78,6 +78,11 @@ type Committer interface {
 	Uncommitted() bool
 }
 
+// Aborter is for a Lifecycle that wants to know of aborted checkpoints. Notices may be lost. An error fails the attempt.
+type Aborter interface {
+	CheckpointAborted(checkpoint int64) error
+}
+
 // Holder is for a source that may be told that what it has read was taken back. CheckpointHeld says that a checkpoint is complete and not final yet,
 // and that nothing but this source can make the job go back behind it. Notices may be lost.
 type Holder interface {

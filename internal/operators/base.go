@@ -55,6 +55,7 @@ type Hooks interface {
 	Open(object any) error
 	Snapshot(w snapshot.Writer, b *operator.Barrier, object any) error
 	Completed(checkpoint int64, object any) error
+	Aborted(checkpoint int64, object any) error
 	Close(object any) error
 	OperatorState() *state.Operator
 }

@@ -37,6 +37,11 @@ func (n *objectOperator) CheckpointCompleted(checkpoint int64) error {
 	return n.Hooks.Completed(checkpoint, n.object)
 }
 
+// CheckpointAborted implements operator.Aborter.
+func (n *objectOperator) CheckpointAborted(checkpoint int64) error {
+	return n.Hooks.Aborted(checkpoint, n.object)
+}
+
 // Uncommitted implements operator.Committer.
 func (n *objectOperator) Uncommitted() bool { return false }
 

@@ -171,7 +171,7 @@ func (n *sinkOperator) End() {
 		if n.base.Op.Checkpointing {
 			return
 		}
-		prepared, err := n.prepare()
+		prepared, err := n.prepare(0)
 		if err == nil {
 			err = n.txs.commitNow(prepared)
 		}
@@ -207,10 +207,10 @@ func (n *sinkOperator) BeforeBarrier() {
 	}
 }
 
-func (n *sinkOperator) prepare() ([]Prepared, error) {
+func (n *sinkOperator) prepare(checkpoint int64) ([]Prepared, error) {
 	n.dirty = false
 	n.base.Enter()
-	prepared, err := n.tx.Prepare()
+	prepared, err := n.tx.Prepare(checkpoint)
 	if err != nil {
 		return nil, fmt.Errorf("prepare: %w", err)
 	}
@@ -220,7 +220,7 @@ func (n *sinkOperator) prepare() ([]Prepared, error) {
 // Snapshot implements operator.Snapshotter.
 func (n *sinkOperator) Snapshot(w snapshot.Writer, b *operator.Barrier) error {
 	if n.tx != nil {
-		prepared, err := n.prepare()
+		prepared, err := n.prepare(b.ID)
 		if err != nil {
 			n.base.Fail(err) // another Prepare would not have what this one lost
 		}
@@ -248,6 +248,11 @@ func (n *sinkOperator) CheckpointCompleted(checkpoint int64) error {
 		}
 	}
 	return n.base.Hooks.Completed(checkpoint, n.w.Object)
+}
+
+// CheckpointAborted implements operator.Aborter. The transactions of the checkpoint wait for a later one.
+func (n *sinkOperator) CheckpointAborted(checkpoint int64) error {
+	return n.base.Hooks.Aborted(checkpoint, n.w.Object)
 }
 
 // Uncommitted implements operator.Committer.

@@ -190,6 +190,13 @@ func (s *sorter) CheckpointCompleted(checkpoint int64) error {
 	return nil
 }
 
+func (s *sorter) CheckpointAborted(checkpoint int64) error {
+	if inner, ok := s.inner.(operator.Aborter); ok {
+		return inner.CheckpointAborted(checkpoint)
+	}
+	return nil
+}
+
 func (s *sorter) Uncommitted() bool {
 	inner, ok := s.inner.(operator.Committer)
 	return ok && inner.Uncommitted()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -19,7 +20,7 @@ import (
 
 // Transactional is a sink with two-phase commit. stream.Transactional has the contract.
 type Transactional interface {
-	Prepare() ([]Prepared, error)
+	Prepare(checkpoint int64) ([]Prepared, error)
 	Commit(ctx context.Context, t Transaction) error
 }
 
@@ -240,6 +241,9 @@ func (x *transactions) try(t Transaction) (err error) {
 		}
 		if x.life.Err() != nil {
 			return context.Cause(x.life)
+		}
+		if errors.As(err, new(*operator.PermanentError)) {
+			return fmt.Errorf("commit transaction %s of checkpoint %d: %w", t.ID, t.Checkpoint, err)
 		}
 	}
 	return fmt.Errorf("commit transaction %s of checkpoint %d, tried %d times: %w", t.ID, t.Checkpoint, commitRetries+1, err)

@@ -32,7 +32,7 @@ type assignment struct {
 
 // spreads tells whether subtasks get their share of the splits at once. Otherwise they take one at a time, which
 // balances the load better but leaves a subtask unaware of what it will read.
-func (n *Source) spreads() bool { return !n.cfg.Bounded || n.timed() }
+func (n *Source) spreads() bool { return n.opensAll() || n.timed() || n.cfg.Owner != nil }
 
 // expectsSplits tells whether splits that are not assigned yet hold back the watermark.
 func (n *Source) expectsSplits() bool {
@@ -93,6 +93,9 @@ func (n *Source) HandleEvent(payload []byte) error {
 		n.assignment.requested, n.assignment.noMore = false, true
 	case *pb.SourceEvent_Discovered: // the JobMaster has all splits, and so will later checkpoints
 		n.discovery.complete = n.discovery.complete || e.Discovered.GetComplete()
+		for _, id := range e.Discovered.GetGone() {
+			delete(n.assignment.given, id)
+		}
 	case *pb.SourceEvent_GroupWatermark:
 		if n.align == nil {
 			return fmt.Errorf("operator %q: watermark of a group that it is not in", n.cfg.Op.Name)
@@ -119,9 +122,11 @@ func (n *Source) assigned(e *pb.SplitsAssigned) error {
 		}
 	}
 	a.requested, a.partial, a.round = false, e.GetMore(), max(a.round, e.GetRound())
+	acknowledged := e.GetRound()
 	if !e.GetMore() && e.GetRound() == 0 { // an assigner that does not count rounds
-		a.round = n.discovery.round.Load()
+		a.round, acknowledged = n.discovery.round.Load(), n.discovery.sent
 	}
+	n.discovery.acknowledge(acknowledged)
 	n.request()
 	return nil
 }

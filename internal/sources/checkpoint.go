@@ -61,18 +61,21 @@ func (n *Source) Snapshot(w snapshot.Writer, b *operator.Barrier) error {
 	d := &n.discovery
 	state := sourceState{
 		Format: sourceFormat, Watermark: n.marks.sent, Discovery: d.parallelism, Timed: d.timed, Discovered: d.complete,
+		Enumerator: d.state,
 	}
 	if n.own != nil {
 		state.Watermark = n.own.sent
 	}
 	n.taken = b.ID
-	var function any
+	var function any = n.subtask.Object
 	for _, s := range n.open {
 		if p, ok := s.reader.(provisionalReader); ok && n.cfg.Provisional {
 			p.Taken(b.ID)
 		}
 		if p, ok := s.reader.(PushReader); ok {
 			function = p.Function()
+		} else if err := n.cfg.Runtime.SnapshotObject(w, b, s.reader); err != nil {
+			return err
 		}
 	}
 	var err error
@@ -136,20 +139,32 @@ func (n *Source) stateOf(s *split) (_ *readerState, err error) {
 
 // CheckpointCompleted implements operator.Committer.
 func (n *Source) CheckpointCompleted(checkpoint int64) error {
+	return n.notify(checkpoint, n.cfg.Runtime.Completed)
+}
+
+// CheckpointAborted implements operator.Aborter.
+func (n *Source) CheckpointAborted(checkpoint int64) error {
+	return n.notify(checkpoint, n.cfg.Runtime.Aborted)
+}
+
+func (n *Source) notify(checkpoint int64, tell func(int64, any) error) error {
 	for _, s := range n.open {
 		object := any(s.reader)
 		if p, ok := object.(PushReader); ok {
 			object = p.Function()
 		}
-		if err := n.cfg.Runtime.Completed(checkpoint, object); err != nil {
+		if err := tell(checkpoint, object); err != nil {
 			return err
 		}
 	}
-	return nil
+	return tell(checkpoint, n.subtask.Object)
 }
 
 // Uncommitted implements operator.Committer.
-func (n *Source) Uncommitted() bool { return false }
+func (n *Source) Uncommitted() bool {
+	p, ok := n.subtask.Object.(interface{ Unfinished() bool })
+	return ok && p.Unfinished()
+}
 
 // CheckpointHeld implements operator.Holder.
 func (n *Source) CheckpointHeld(checkpoint int64) {

@@ -1,8 +1,10 @@
 package sources
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +22,20 @@ const (
 	maxFirstRound   = 5 * time.Second
 )
 
+// Enumeration is what Enumerate works with.
+type Enumeration struct {
+	Timed    bool   // each split has a watermark
+	State    []byte // restored
+	SetState func([]byte)
+	Found    func([]Split)
+}
+
+// roundState is a state of Enumerate that may enter a checkpoint once the JobMaster has the splits of a round.
+type roundState struct {
+	round int64
+	state []byte
+}
+
 // discovery runs Enumerate in subtask 0. Each report of new splits is a round. No subtask advances its watermark
 // before it has its share of the first round.
 type discovery struct {
@@ -28,6 +44,10 @@ type discovery struct {
 	timed       bool
 
 	complete bool // the JobMaster has all splits
+
+	state          []byte // of Enumerate, for checkpoints
+	unacknowledged []roundState
+	acknowledged   int64 // the latest round that the JobMaster has
 
 	round       atomic.Int64 // the latest; written by Enumerate's goroutine
 	sent        int64        // the latest round that was sent
@@ -54,7 +74,8 @@ func (n *Source) discover() {
 	ctx, stop := context.WithCancel(op.Task.Context())
 	d.stop = stop
 	op.Task, op.Parallelism = discoveryTask{op.Task, ctx}, d.parallelism
-	d.running.Go(func() { n.enumerate(&op, d.timed) })
+	e := Enumeration{Timed: d.timed, State: d.state}
+	d.running.Go(func() { n.enumerate(&op, e) })
 }
 
 func (d *discovery) close() {
@@ -65,25 +86,35 @@ func (d *discovery) close() {
 }
 
 // enumerate runs on its own goroutine and hands what is found to the task.
-func (n *Source) enumerate(op *operator.Context, timed bool) {
+func (n *Source) enumerate(op *operator.Context, e Enumeration) {
 	var mu sync.Mutex // Enumerate may report from several goroutines
 	known := map[string]bool{}
-	found := func(splits []Split) {
+	e.Found = func(splits []Split) {
 		mu.Lock()
 		defer mu.Unlock()
-		var fresh []*pb.Split
+		first := n.discovery.round.Load() == 0
+		news := &pb.SplitsDiscovered{Listed: first && n.cfg.FullListings}
 		for _, s := range splits {
 			if !known[s.ID] {
 				known[s.ID] = true
-				fresh = append(fresh, &pb.Split{Id: s.ID, Data: s.Data})
+				news.Splits = append(news.Splits, n.discovered(s))
 			}
 		}
-		if len(fresh) > 0 || n.discovery.round.Load() == 0 {
+		if n.cfg.FullListings {
+			news.Gone = dropUnlisted(known, splits)
+		}
+		if first || len(news.Splits)+len(news.Gone) > 0 {
 			round := n.discovery.round.Add(1)
-			op.Task.Run(func() { n.report(fresh, round) })
+			op.Task.Run(func() { n.report(news, round) })
 		}
 	}
-	err := operators.Catch(func() error { return n.cfg.Enumerate(op, timed, found) })
+	e.SetState = func(state []byte) {
+		mu.Lock()
+		defer mu.Unlock()
+		next := roundState{n.discovery.round.Load(), bytes.Clone(state)}
+		op.Task.Run(func() { n.discovery.setState(next) })
+	}
+	err := operators.Catch(func() error { return n.cfg.Enumerate(op, e) })
 	switch {
 	case op.Task.Context().Err() != nil: // the attempt is over
 	case err != nil:
@@ -96,18 +127,66 @@ func (n *Source) enumerate(op *operator.Context, timed bool) {
 	}
 }
 
-// report sends the splits of one round to the JobMaster.
-func (n *Source) report(splits []*pb.Split, round int64) {
+func (n *Source) discovered(s Split) *pb.Split {
+	split := &pb.Split{Id: s.ID, Data: s.Data}
+	if n.cfg.Owner != nil {
+		split.Owner = new(int32(n.cfg.Owner(s, n.cfg.Op.Parallelism)))
+	}
+	return split
+}
+
+// dropUnlisted removes the ids that are not in listing from known, and returns them.
+func dropUnlisted(known map[string]bool, listing []Split) (gone []string) {
+	listed := make(map[string]bool, len(listing))
+	for _, s := range listing {
+		listed[s.ID] = true
+	}
+	for id := range known {
+		if !listed[id] {
+			gone = append(gone, id)
+			delete(known, id)
+		}
+	}
+	slices.Sort(gone)
+	return gone
+}
+
+func (d *discovery) setState(s roundState) {
+	if last := len(d.unacknowledged) - 1; last >= 0 && d.unacknowledged[last].round == s.round {
+		d.unacknowledged = d.unacknowledged[:last]
+	}
+	d.unacknowledged = append(d.unacknowledged, s)
+	d.acknowledge(d.acknowledged)
+}
+
+// acknowledge notes that the JobMaster has the splits of a round. So have all checkpoints that begin from now on.
+func (d *discovery) acknowledge(round int64) {
+	d.acknowledged = max(d.acknowledged, round)
+	for len(d.unacknowledged) > 0 && d.unacknowledged[0].round <= d.acknowledged {
+		d.state, d.unacknowledged = d.unacknowledged[0].state, d.unacknowledged[1:]
+	}
+}
+
+// report sends the news of one round to the JobMaster.
+func (n *Source) report(news *pb.SplitsDiscovered, round int64) {
 	d := &n.discovery
 	event, size := &pb.SplitsDiscovered{}, 0
-	for _, s := range splits {
-		one := len(s.GetId()) + len(s.GetData())
-		if size += one; size > bytesPerEvent && len(event.Splits) > 0 {
+	reserve := func(bytes int) {
+		if size > 0 && size+bytes > bytesPerEvent {
 			n.sendDiscovered(event)
-			event, size = &pb.SplitsDiscovered{}, one
+			event, size = &pb.SplitsDiscovered{}, 0
 		}
+		size += bytes
+	}
+	for _, s := range news.GetSplits() {
+		reserve(len(s.GetId()) + len(s.GetData()))
 		event.Splits = append(event.Splits, s)
 	}
+	for _, id := range news.GetGone() {
+		reserve(len(id))
+		event.Gone = append(event.Gone, id)
+	}
+	event.Listed = news.GetListed()
 	d.sent, d.last = round, time.Time{}
 	if d.firstIsOver {
 		event.Round = round

@@ -7,6 +7,7 @@ type Feed struct{ n *Source }
 func (n *Source) Feed(r Reader) Feed {
 	c := &n.cfg
 	c.Enumerate, c.Bounded, c.Provisional, c.Redistribute = nil, false, false, false
+	c.OpenSubtask = nil
 	c.Open = func(Positions) (Reader, error) { return r, nil }
 	c.Link.feed()
 	return Feed{n}

@@ -38,6 +38,7 @@ func (n *Source) restore() error {
 		d.complete = true
 	case states.first != nil:
 		d.parallelism, d.timed, d.complete = states.first.Discovery, states.first.Timed, states.first.Discovered
+		d.state = states.first.Enumerator
 	}
 	for _, s := range splits {
 		if err := n.accept(s); err != nil {

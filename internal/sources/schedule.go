@@ -86,7 +86,11 @@ func (n *Source) takeTurn(limit int) operator.NextState {
 		n.turn %= len(n.open)
 		s := n.open[n.turn]
 		n.turn++
-		if n.align != nil && n.clocks[0].hold(s.clocks[0]) {
+		if n.align != nil && n.hold(s) {
+			continue
+		}
+		if s.asleep() {
+			n.noteSilence(s)
 			continue
 		}
 		// Reading ahead of the watermark only adds to the state downstream.
@@ -101,7 +105,7 @@ func (n *Source) takeTurn(limit int) operator.NextState {
 			n.finish(s)
 			return operator.NextNow
 		}
-		s.backlog, s.skipped = status == statusRecord, 0
+		s.status, s.backlog, s.skipped = status, status == statusRecord, 0
 		n.noteSilence(s)
 		if s.backlog {
 			return operator.NextNow
@@ -114,6 +118,24 @@ func (n *Source) takeTurn(limit int) operator.NextState {
 		return operator.NextNow
 	}
 	return state
+}
+
+// hold tells whether alignment pauses a split, and tells its reader when that changes.
+func (n *Source) hold(s *split) bool {
+	was := s.clocks[0].held
+	held := n.clocks[0].hold(s.clocks[0])
+	if held == was {
+		return held
+	}
+	if p, ok := s.reader.(pauser); ok {
+		n.cfg.enter()
+		if held {
+			p.Pause()
+		} else {
+			p.Resume()
+		}
+	}
+	return held
 }
 
 // earliestBacklog is the least watermark of the open splits that have records ready.
@@ -131,7 +153,9 @@ func (n *Source) earliestBacklog() int64 {
 // silent while all its records are filtered out.
 func (n *Source) noteSilence(s *split) {
 	for i, e := range n.clocks {
-		if !s.backlog || !e.heard && e != n.own && !n.cfg.Bounded {
+		if s.status == statusWaiting {
+			s.clocks[i].silent = time.Time{}
+		} else if !s.backlog || !e.heard && e != n.own && !n.cfg.Bounded {
 			n.wake(e.quiet(s.clocks[i], n.time()))
 		}
 		e.listen(e.Current)

@@ -21,14 +21,21 @@ type Status int64
 
 // The statuses of package stream that a Source tells apart. All others mean that the reader waits.
 const (
-	statusRecord Status = 0
-	statusEnd    Status = -1
-	statusMark   Status = -3
-	statusRest   Status = -4
+	statusRecord  Status = 0
+	statusEnd     Status = -1
+	statusMark    Status = -3
+	statusRest    Status = -4
+	statusWaiting Status = -5
 )
 
 // Reader is a stream.Reader. Only Config.Read knows its method Next.
 type Reader interface{ Close() error }
+
+// Subtask is an open stream.SubtaskReader.
+type Subtask struct {
+	Object    interface{ Close() error } // has the optional methods
+	OpenSplit func(Split) (Reader, error)
+}
 
 // Outcome is the result of a per-record loop.
 type Outcome struct {
@@ -51,14 +58,18 @@ type Config struct {
 	Bounded      bool
 	Redistribute bool
 	Provisional  bool
+	Interleaved  bool
+	FullListings bool
 	Strategy     *Strategy // nil: the source assigns no event time
 	Pace         Pace
 	Link         *Link
 
-	Open      func(Positions) (Reader, error)
-	OpenSplit func(Split) (Reader, error)
-	// Enumerate is nil for a source without splits. timed says that each split has a watermark.
-	Enumerate func(op *operator.Context, timed bool, found func([]Split)) error
+	Open        func(Positions) (Reader, error)
+	OpenSplit   func(Split) (Reader, error)
+	OpenSubtask func() (Subtask, error)            // may be nil
+	Owner       func(s Split, parallelism int) int // may be nil
+	// Enumerate is nil for a source without splits.
+	Enumerate func(op *operator.Context, e Enumeration) error
 	// Read emits records until there are limit of them, Next returns something else, or the split is Ahead. The clock
 	// is nil without a Strategy. simple says that only Latest of the current split needs to be kept up to date.
 	Read func(r Reader, limit int, clock *Clock, simple bool) Outcome
@@ -68,17 +79,20 @@ type Config struct {
 
 // Runtime is what a Source needs of its stream.RuntimeContext. An object is a reader or a rich source function.
 type Runtime struct {
-	Tolerates    func(error) bool // applies the error policy
-	Opened       func() error
-	Snapshot     func(w snapshot.Writer, b *operator.Barrier, object any) error
-	Completed    func(checkpoint int64, object any) error
-	Settle       func(checkpoint int64)
-	Checkpointed func(object any) bool
+	Tolerates      func(error) bool // applies the error policy
+	Opened         func() error
+	Snapshot       func(w snapshot.Writer, b *operator.Barrier, object any) error
+	SnapshotObject func(w snapshot.Writer, b *operator.Barrier, object any) error // writes no operator state
+	Completed      func(checkpoint int64, object any) error
+	Aborted        func(checkpoint int64, object any) error
+	Settle         func(checkpoint int64)
+	Checkpointed   func(object any) bool
 }
 
 // Source is the operator that polls the readers of one subtask.
 type Source struct {
-	cfg Config
+	cfg     Config
+	subtask Subtask // zero without Config.OpenSubtask
 
 	own *Clock // nil: no Strategy
 	// clocks send watermarks: own, or those of chained EventTime operators. The first decides the order of reading.
@@ -120,15 +134,24 @@ func (n *Source) hasSplits() bool { return n.cfg.Enumerate != nil }
 // timed tells whether watermarks depend on which splits the subtask is yet to read.
 func (n *Source) timed() bool { return n.hasSplits() && (len(n.clocks) > 0 || n.marks.announcesLast) }
 
+// opensAll tells whether all splits of the subtask are open at once.
+func (n *Source) opensAll() bool { return !n.cfg.Bounded || n.cfg.Interleaved }
+
+// backfills tells whether the source reads bounded splits with watermarks.
+func (n *Source) backfills() bool { return n.hasSplits() && n.cfg.Bounded && len(n.clocks) > 0 }
+
 // ordered tells whether splits are peeked at and read in the order of event time.
-func (n *Source) ordered() bool { return n.hasSplits() && n.cfg.Bounded && len(n.clocks) > 0 }
+func (n *Source) ordered() bool { return n.backfills() && !n.opensAll() }
 
 // Open implements operator.Lifecycle.
 func (n *Source) Open() error {
 	op := n.cfg.Op
 	n.findClocks()
 	n.cfg.enter()
-	var err error
+	err := n.openSubtask()
+	if err != nil {
+		return err
+	}
 	if op.Restored != nil {
 		err = n.restore()
 	} else if !n.hasSplits() {
@@ -168,10 +191,22 @@ func (n *Source) findClocks() {
 	switch {
 	case len(n.clocks) > 0 && n.clocks[0].strategy.Group != "":
 		n.align = newAlignment(n.clocks[0].strategy.Group, n.clocks[0], n.send)
-	case n.ordered() && n.cfg.Op.Parallelism > 1:
+	case n.backfills() && n.cfg.Op.Parallelism > 1:
 		n.align = newAlignment("backfill of "+n.cfg.Op.Operator.String(), n.clocks[0], n.send)
 		n.backfill = &backfill{milestone: noTimestamp, finished: noTimestamp}
 	}
+}
+
+func (n *Source) openSubtask() error {
+	if n.cfg.OpenSubtask == nil {
+		return nil
+	}
+	subtask, err := n.cfg.OpenSubtask()
+	if err != nil {
+		return n.cfg.Failed("open source", err)
+	}
+	n.subtask, n.cfg.OpenSplit = subtask, subtask.OpenSplit
+	return nil
 }
 
 // openReader opens the one reader of a source without splits.
@@ -293,7 +328,7 @@ func (n *Source) pull(s *split, limit int) Status {
 			if !n.cfg.Runtime.Tolerates(o.Err) {
 				n.cfg.Fail(o.Err)
 			}
-		case o.Status <= statusMark:
+		case o.Status == statusMark || o.Status == statusRest:
 			n.mark(s, o)
 		default:
 			return o.Status
@@ -310,7 +345,10 @@ func (n *Source) Close() error {
 	for _, s := range n.open {
 		errs = append(errs, s.reader.Close())
 	}
-	n.open = nil
+	if n.subtask.Object != nil {
+		errs = append(errs, n.subtask.Object.Close())
+	}
+	n.open, n.subtask = nil, Subtask{}
 	if err := errors.Join(errs...); err != nil {
 		return n.cfg.Failed("close source", err)
 	}

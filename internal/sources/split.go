@@ -5,6 +5,7 @@ import (
 	"container/heap"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,6 +25,9 @@ type split struct {
 	records  int64 // read in this attempt
 	openedAt int64 // records, when the reader was opened
 
+	status Status       // at the end of its last turn
+	woken  *atomic.Bool // of a waker: wake was called since its last turn began
+
 	// Of a reader that has watermarks of its own:
 	mark    int64
 	resting bool
@@ -31,6 +35,18 @@ type split struct {
 
 // positioner is stream.Positioner.
 type positioner interface{ Position() ([]byte, error) }
+
+// waker is stream.Waker.
+type waker interface{ SetWake(func()) }
+
+// pauser is stream.Pauser.
+type pauser interface {
+	Pause()
+	Resume()
+}
+
+// asleep tells whether the reader is a waker that has nothing new.
+func (s *split) asleep() bool { return s.woken != nil && !s.woken.Swap(false) && s.status < statusEnd }
 
 func (s *split) name() string {
 	if s.ID == "" {
@@ -74,7 +90,7 @@ func (n *Source) newSplit(of Split) *split {
 
 // accept opens an unbounded split, and queues a bounded one unless it is the only one.
 func (n *Source) accept(s *split) error {
-	if !n.cfg.Bounded || len(n.open)+len(n.pending) == 0 && (s.peeking || !n.ordered()) {
+	if n.opensAll() || len(n.open)+len(n.pending) == 0 && (s.peeking || !n.ordered()) {
 		return n.openSplit(s)
 	}
 	heap.Push(&n.pending, s)
@@ -94,6 +110,16 @@ func (n *Source) openSplit(s *split) error {
 func (n *Source) activate(s *split, r Reader) {
 	n.warnOfNoPosition(r)
 	s.reader, s.openedAt, s.backlog = r, s.records, n.ordered()
+	s.status, s.woken = statusRecord, nil
+	if w, ok := r.(waker); ok {
+		woken, task := new(atomic.Bool), n.cfg.Op.Task
+		s.woken = woken
+		w.SetWake(func() {
+			if !woken.Swap(true) {
+				task.Run(func() {})
+			}
+		})
+	}
 	n.open = append(n.open, s)
 	for i, e := range n.clocks {
 		e.add(s.clocks[i])

@@ -24,9 +24,10 @@ type sourceState struct {
 	Reader    *readerState `json:"reader,omitempty"` // of a source without splits, until it ends
 	Ended     bool         `json:"ended,omitempty"`  // a source without splits has nothing more to read
 	// Of subtask 0, see discovery. A complete discovery is not repeated: the input may be gone or have changed.
-	Discovery  int  `json:"discovery,omitempty"`
-	Timed      bool `json:"timed,omitempty"`
-	Discovered bool `json:"discovered,omitempty"`
+	Discovery  int    `json:"discovery,omitempty"`
+	Timed      bool   `json:"timed,omitempty"`
+	Discovered bool   `json:"discovered,omitempty"`
+	Enumerator []byte `json:"enumerator,omitempty"` // see Enumeration.State
 }
 
 // readerState is a split, or the reader of a source without splits, in a checkpoint.

@@ -1361,11 +1361,14 @@ func (x *Split) GetOwner() int32 {
 }
 
 type SplitsDiscovered struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Splits        []*Split               `protobuf:"bytes,1,rep,name=splits,proto3" json:"splits,omitempty"`
-	Complete      bool                   `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"` // bounded: no more will be discovered
-	Spread        bool                   `protobuf:"varint,3,opt,name=spread,proto3" json:"spread,omitempty"`     // the splits get owners, evenly, and each subtask receives its share at once
-	Round         int64                  `protobuf:"varint,4,opt,name=round,proto3" json:"round,omitempty"`       // of discovery in this attempt, which this event ends; 0: more splits follow at once
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Splits   []*Split               `protobuf:"bytes,1,rep,name=splits,proto3" json:"splits,omitempty"`
+	Complete bool                   `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"` // bounded: no more will be discovered
+	Spread   bool                   `protobuf:"varint,3,opt,name=spread,proto3" json:"spread,omitempty"`     // the splits get owners, evenly, and each subtask receives its share at once
+	Round    int64                  `protobuf:"varint,4,opt,name=round,proto3" json:"round,omitempty"`       // of discovery in this attempt, which this event ends; 0: more splits follow at once
+	// Ids that the source no longer lists. From the JobMaster to a reader: ids that it has forgotten.
+	Gone          []string `protobuf:"bytes,5,rep,name=gone,proto3" json:"gone,omitempty"`
+	Listed        bool     `protobuf:"varint,6,opt,name=listed,proto3" json:"listed,omitempty"` // this attempt has reported a full listing: all other known ids are gone
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1426,6 +1429,20 @@ func (x *SplitsDiscovered) GetRound() int64 {
 		return x.Round
 	}
 	return 0
+}
+
+func (x *SplitsDiscovered) GetGone() []string {
+	if x != nil {
+		return x.Gone
+	}
+	return nil
+}
+
+func (x *SplitsDiscovered) GetListed() bool {
+	if x != nil {
+		return x.Listed
+	}
+	return false
 }
 
 // SplitAssignerState is what a checkpoint has of the splits of a source that no reader has.
@@ -2116,12 +2133,14 @@ const file_rpc_proto_jobmaster_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x19\n" +
 	"\x05owner\x18\x03 \x01(\x05H\x00R\x05owner\x88\x01\x01B\b\n" +
-	"\x06_owner\"\x87\x01\n" +
+	"\x06_owner\"\xb3\x01\n" +
 	"\x10SplitsDiscovered\x12)\n" +
 	"\x06splits\x18\x01 \x03(\v2\x11.flinkgo.v1.SplitR\x06splits\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12\x16\n" +
 	"\x06spread\x18\x03 \x01(\bR\x06spread\x12\x14\n" +
-	"\x05round\x18\x04 \x01(\x03R\x05round\"\xaf\x01\n" +
+	"\x05round\x18\x04 \x01(\x03R\x05round\x12\x12\n" +
+	"\x04gone\x18\x05 \x03(\tR\x04gone\x12\x16\n" +
+	"\x06listed\x18\x06 \x01(\bR\x06listed\"\xaf\x01\n" +
 	"\x12SplitAssignerState\x12%\n" +
 	"\x04open\x18\x01 \x03(\v2\x11.flinkgo.v1.SplitR\x04open\x12\x14\n" +
 	"\x05known\x18\x02 \x03(\tR\x05known\x12\x1e\n" +

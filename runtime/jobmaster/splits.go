@@ -27,13 +27,15 @@ type splitAssigner struct {
 	parallelism int
 	begun       int64 // the newest checkpoint that has begun
 	discovered  bool
-	complete    bool                // no more will be discovered
-	known       map[string]struct{} // ids of all splits, so that a repeated discovery adds nothing twice
-	ids         []string            // the same, in the order of their discovery
-	open        []*pb.Split         // not handed out, in order
-	had         [][]given           // by subtask: what it was given since the checkpoint that a failure would go back to
-	waiting     []int               // subtasks whose request waits, in order
-	waits       []bool              // by subtask
+	complete    bool             // no more will be discovered
+	known       map[string]bool  // ids, so that no split is added twice; true: subtask 0's attempt has reported it
+	ids         []string         // the same, in the order of their discovery
+	gone        map[string]int64 // known ids that the source no longer lists, with the checkpoint that had begun by then
+	turn        int              // of the round-robin
+	open        []*pb.Split      // not handed out, in order
+	had         [][]given        // by subtask: what it was given since the checkpoint that a failure would go back to
+	waiting     []int            // subtasks whose request waits, in order
+	waits       []bool           // by subtask
 	// bare are splits of which only the id is known, since who has discovered them was lost with the JobMaster: their content
 	// comes with the next discovery.
 	bare map[string]*pb.Split
@@ -69,7 +71,8 @@ func (a *splitAssigner) clear() {
 	*a = splitAssigner{
 		parallelism: a.parallelism,
 		begun:       a.begun,
-		known:       map[string]struct{}{},
+		known:       map[string]bool{},
+		gone:        map[string]int64{},
 		had:         make([][]given, a.parallelism),
 		waits:       make([]bool, a.parallelism),
 		bare:        map[string]*pb.Split{},
@@ -93,13 +96,76 @@ func (a *splitAssigner) discover(found *pb.SplitsDiscovered) []assignment {
 		}
 		if _, twice := a.known[s.GetId()]; !twice {
 			if a.spread {
-				s = a.owned(s, len(a.ids))
+				s = a.owned(s, a.firstChoice(s))
 			}
 			a.know(s.GetId())
 			a.open = append(a.open, s)
 		}
+		a.known[s.GetId()] = true
+		delete(a.gone, s.GetId())
 	}
+	a.noteGone(found)
 	return a.serve()
+}
+
+// firstChoice is the owner that the source has asked for, or else the next in turn.
+func (a *splitAssigner) firstChoice(s *pb.Split) int {
+	if hasOwner(s) && s.GetOwner() >= 0 {
+		return int(s.GetOwner())
+	}
+	return a.turn
+}
+
+func (a *splitAssigner) noteGone(found *pb.SplitsDiscovered) {
+	for _, id := range found.GetGone() {
+		if _, known := a.known[id]; known {
+			a.gone[id] = a.begun
+		}
+	}
+	if !found.GetListed() {
+		return
+	}
+	for id, reported := range a.known {
+		if !reported {
+			a.gone[id] = a.begun
+		}
+	}
+}
+
+// forget drops the ids that were gone before a completed checkpoint began, unless their splits may still have to be
+// assigned. It tells all subtasks, because they and their TaskManagers remember ids too.
+func (a *splitAssigner) forget(checkpoint int64) []assignment {
+	if len(a.gone) == 0 {
+		return nil
+	}
+	needed := map[string]bool{}
+	for _, s := range a.open {
+		needed[s.GetId()] = true
+	}
+	for _, g := range slices.Concat(a.had...) {
+		needed[g.split.GetId()] = true
+	}
+	var kept, forgotten []string // a snapshot may share a.ids
+	size := 0
+	for _, id := range a.ids {
+		if after, gone := a.gone[id]; !gone || after >= checkpoint || needed[id] || size >= maxAssignment {
+			kept = append(kept, id)
+			continue
+		}
+		forgotten, size = append(forgotten, id), size+len(id)
+		delete(a.known, id)
+		delete(a.gone, id)
+		delete(a.bare, id)
+	}
+	if a.ids = kept; len(forgotten) == 0 {
+		return nil
+	}
+	event := &pb.SourceEvent{Event: &pb.SourceEvent_Discovered{Discovered: &pb.SplitsDiscovered{Gone: forgotten}}}
+	out := make([]assignment, a.parallelism)
+	for subtask := range out {
+		out[subtask] = assignment{subtask, event}
+	}
+	return out
 }
 
 // owned returns a copy of s that belongs to the subtask turn modulo the parallelism, or to the next that still asks.
@@ -166,12 +232,15 @@ func (a *splitAssigner) restore(s *pb.SplitAssignerState, checkpoint int64) {
 }
 
 func (a *splitAssigner) know(id string) {
-	a.known[id] = struct{}{}
+	a.known[id] = false
+	a.turn++
 	a.ids = append(a.ids, id)
 }
 
 func (a *splitAssigner) unknow(id string) {
+	a.turn--
 	delete(a.known, id)
+	delete(a.gone, id)
 	delete(a.bare, id)
 	a.ids = slices.DeleteFunc(slices.Clone(a.ids), func(x string) bool { return x == id })
 }
@@ -245,6 +314,9 @@ func (a *splitAssigner) reset(subtasks []int, checkpoint int64) []assignment {
 		if s == 0 { // its next attempt counts rounds from the start
 			a.round = 0
 			clear(a.toldRound)
+			for id := range a.known {
+				a.known[id] = false
+			}
 		}
 		for _, g := range a.had[s] {
 			switch {

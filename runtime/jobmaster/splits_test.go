@@ -182,3 +182,40 @@ func TestSplitsThatAreNotSpreadComeOnePerRequest(t *testing.T) {
 	wantAnswers(t, a, "0+", "1+")
 	wantAnswers(t, a, "2+", "-")
 }
+
+func TestASourceChoosesOwners(t *testing.T) {
+	a, found := newSplitAssigner(3), spreadSplits(0, 3, 1)
+	found.Splits[0].Owner = new(int32(2))
+	a.discover(found)
+	wantAnswers(t, a, "", "1", "02")
+}
+
+func TestGoneSplitsAreForgottenOnceACheckpointCoversThem(t *testing.T) {
+	a, id := newSplitAssigner(2), int64(0)
+	checkpoint := func(want ...string) {
+		t.Helper()
+		id++
+		a.snapshot(id)
+		a.completed(id)
+		a.forget(id)
+		if !slices.Equal(a.ids, want) || len(a.known) != len(want) {
+			t.Fatalf("checkpoint %d: knows %q, want %q", id, a.ids, want)
+		}
+	}
+	a.discover(spreadSplits(0, 4, 1))
+	a.discover(&pb.SplitsDiscovered{Spread: true, Round: 2, Gone: []string{"0", "1"}})
+	checkpoint("0", "1", "2", "3") // not assigned yet
+	wantAnswers(t, a, "02", "13")
+	a.discover(spreadSplits(1, 2, 3)) // back in time
+	checkpoint("1", "2", "3")
+
+	a.reset([]int{0}, id)
+	relisted := spreadSplits(3, 6, 1)
+	relisted.Listed = true
+	a.discover(relisted)
+	wantAnswers(t, a, "4", "5")
+	if told := a.forget(id); told != nil {
+		t.Errorf("forgot %v by a checkpoint that began earlier", told)
+	}
+	checkpoint("3", "4", "5")
+}

@@ -100,7 +100,10 @@ func (t *Task) CheckpointCompleted(checkpoint int64, stop bool) {
 // CheckpointAborted says that a checkpoint has failed. It does not wait. Any goroutine.
 func (t *Task) CheckpointAborted(checkpoint int64, cause error) {
 	t.cancelContribution(checkpoint, cause) // at once: the task may be waiting for the storage
-	t.event(func() { t.aborted(checkpoint, cause) })
+	t.event(func() {
+		t.aborted(checkpoint, cause)
+		t.announceAbort(checkpoint)
+	})
 }
 
 // event runs fn on the task's goroutine, not before an operator that waits in the middle of a record has gone on.
@@ -466,6 +469,18 @@ func (t *Task) stored(checkpoint int64) {
 		store.Completed(checkpoint)
 	} else {
 		store.Aborted(checkpoint, false) // as far as the store is concerned
+	}
+}
+
+// announceAbort tells the operators that a checkpoint has failed.
+func (t *Task) announceAbort(checkpoint int64) {
+	for i, n := range t.nodes {
+		if a, ok := n.instance.Lifecycle.(operator.Aborter); ok {
+			t.active = int32(i)
+			if err := a.CheckpointAborted(checkpoint); err != nil {
+				t.unwind(t.failureOf(n, err))
+			}
+		}
 	}
 }
 

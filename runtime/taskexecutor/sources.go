@@ -67,6 +67,11 @@ func (s sources) said(e *pb.OperatorEvent) {
 			r.Discovered = &pb.SplitsDiscovered{}
 		}
 		r.Discovered.Splits = append(r.Discovered.Splits, ev.Discovered.GetSplits()...)
+		if len(r.Discovered.GetGone()) > 0 {
+			r.Discovered.Gone = slices.DeleteFunc(r.Discovered.Gone, among(splitIDs(ev.Discovered.GetSplits())))
+		}
+		r.Discovered.Gone = append(r.Discovered.Gone, ev.Discovered.GetGone()...)
+		r.Discovered.Listed = r.Discovered.GetListed() || ev.Discovered.GetListed()
 		r.Discovered.Complete = r.Discovered.GetComplete() || ev.Discovered.GetComplete()
 		r.Discovered.Spread, r.Discovered.Round = ev.Discovered.GetSpread(), ev.Discovered.GetRound()
 	case *pb.SourceEvent_WatermarkReport:
@@ -97,8 +102,39 @@ func (s sources) heard(e *pb.OperatorEvent) {
 		}
 	case *pb.SourceEvent_NoMore:
 		r.Waits, r.NoMore = false, true
+	case *pb.SourceEvent_Discovered:
+		of.forget(ev.Discovered.GetGone())
 	default:
 	}
+}
+
+// forget drops the splits that the JobMaster has forgotten, except those that were discovered again meanwhile.
+func (of *sourceRecord) forget(ids []string) {
+	for _, id := range ids {
+		delete(of.given, id)
+	}
+	forgotten := among(ids)
+	of.report.Given = slices.DeleteFunc(of.report.Given, forgotten)
+	if d := of.report.GetDiscovered(); d != nil {
+		gone := among(d.GetGone())
+		d.Splits = slices.DeleteFunc(d.Splits, func(s *pb.Split) bool { return forgotten(s.GetId()) && gone(s.GetId()) })
+		d.Gone = slices.DeleteFunc(d.Gone, forgotten)
+	}
+}
+
+func splitIDs(splits []*pb.Split) (ids []string) {
+	for _, s := range splits {
+		ids = append(ids, s.GetId())
+	}
+	return ids
+}
+
+func among(ids []string) func(string) bool {
+	set := make(map[string]bool, len(ids))
+	for _, id := range ids {
+		set[id] = true
+	}
+	return func(id string) bool { return set[id] }
 }
 
 // drop forgets an attempt.

@@ -24,6 +24,9 @@ func ErrorInfo(err error) *pb.ErrorInfo {
 		info.Kind = core.UserCode.String()
 		err = f.Err
 	}
+	if errors.As(err, new(*operator.PermanentError)) {
+		info.Kind = core.Invalid.String() // the scheduler does not restart after it
+	}
 	for {
 		next := errors.Unwrap(err)
 		if next == nil {

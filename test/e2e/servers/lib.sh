@@ -18,6 +18,20 @@ apt_install() {
   as_root env DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "$@" >/dev/null
 }
 
+# maven_jars DIR GROUP:NAME:VERSION...: copy these artifacts and their dependencies to DIR, and create DIR/.installed
+maven_jars() {
+  local dir=$1 a group name version
+  mkdir -p "$dir"
+  { echo '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion><groupId>servers</groupId><artifactId>jars</artifactId><version>1</version><packaging>pom</packaging><dependencies>'
+    for a in "${@:2}"; do
+      IFS=: read -r group name version <<<"$a"
+      echo "<dependency><groupId>$group</groupId><artifactId>$name</artifactId><version>$version</version></dependency>"
+    done
+    echo '</dependencies></project>'; } >"$dir/pom.xml"
+  mvn -q -B -f "$dir/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$dir"
+  touch "$dir/.installed"
+}
+
 alive() { [ -s "$RUN/$1.pid" ] && kill -0 "$(cat "$RUN/$1.pid")" 2>/dev/null; }
 
 # background NAME CMD...: start CMD in a session of its own, its output in $RUN/NAME.log, unless it runs already

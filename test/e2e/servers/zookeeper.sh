@@ -16,16 +16,7 @@ run() {
 }
 case ${1:-} in
 install)
-  [ -e "$LIB/zookeeper/.installed" ] && exit 0
-  mkdir -p "$LIB/zookeeper"
-  { echo '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion><groupId>servers</groupId><artifactId>zookeeper</artifactId><version>1</version><packaging>pom</packaging><dependencies>'
-    for a in "${artifacts[@]}"; do
-      IFS=: read -r group name version <<<"$a"
-      echo "<dependency><groupId>$group</groupId><artifactId>$name</artifactId><version>$version</version></dependency>"
-    done
-    echo '</dependencies></project>'; } >"$LIB/zookeeper/pom.xml"
-  mvn -q -B -f "$LIB/zookeeper/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$LIB/zookeeper"
-  touch "$LIB/zookeeper/.installed" ;;
+  [ -e "$LIB/zookeeper/.installed" ] || maven_jars "$LIB/zookeeper" "${artifacts[@]}" ;;
 start)
   [ -e "$LIB/zookeeper/.installed" ] || missing ZooKeeper
   command -v "$JAVA" >/dev/null || missing Java

@@ -1,0 +1,53 @@
+package stream
+
+import (
+	"errors"
+	"reflect"
+	"runtime"
+	"strings"
+)
+
+// SinkInfo is what To needs to know of a sink when the graph is built.
+type SinkInfo struct {
+	Name string // shown in plans; "Sink" if empty
+	// Faults are the validation errors of the connector's options. To reports each at its line.
+	Faults []string
+}
+
+// DescribeSink returns sink with a description. If the result is wrapped in another Sink, To cannot see the description
+// and the faults fail the sink when it opens.
+//
+//go:noinline
+func DescribeSink[T any](info SinkInfo, sink Sink[T]) Sink[T] {
+	return func(ctx *RuntimeContext) (Writer[T], error) {
+		switch {
+		case ctx == nil:
+			return nil, &describedSink{info}
+		case len(info.Faults) > 0:
+			return nil, Permanent(errors.New(strings.Join(info.Faults, "; ")))
+		}
+		return sink(ctx)
+	}
+}
+
+// describedSink carries a SinkInfo through the signature of a Sink.
+type describedSink struct{ info SinkInfo }
+
+func (d *describedSink) Error() string { return "sink " + d.info.Name + " needs a RuntimeContext" }
+
+// sinkInfo describes any sink. A function has no fields, so the closure of DescribeSink is recognized by its name, and
+// answers when it is called without a context. No other sink may be called before the job runs.
+func sinkInfo[T any](sink Sink[T]) SinkInfo {
+	if isDescribed(sink) {
+		_, err := sink(nil)
+		if d, ok := errors.AsType[*describedSink](err); ok {
+			return d.info
+		}
+	}
+	return SinkInfo{Name: sinkName(sink)}
+}
+
+func isDescribed(sink any) bool {
+	prefix := reflect.TypeFor[SinkInfo]().PkgPath() + ".DescribeSink["
+	return !isNil(sink) && strings.HasPrefix(runtime.FuncForPC(reflect.ValueOf(sink).Pointer()).Name(), prefix)
+}
