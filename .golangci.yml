@@ -93,7 +93,7 @@ linters:
       - path: _test\.go$|^internal/sim/
         linters: [forbidigo]
         text: time\.Sleep # in a synctest bubble; internal/arch checks that there is one
-      - path: _test\.go$|^test/(e2e/programs|chaos|ui)/|^internal/sim/|^bench/ha\.go$
+      - path: _test\.go$|^test/(e2e/programs|chaos|differential|ui)/|^internal/sim/|^bench/ha\.go$
         linters: [noctx, unparam, contextcheck] # tests may be direct, and what drives processes as tests do
       - linters: [contextcheck]
         text: carryOut(->write)?` should pass|->settled` should pass # what is decided in a call goes on after it

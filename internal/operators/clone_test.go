@@ -40,7 +40,8 @@ func (f *function) use() {
 }
 
 func (f *function) String() string {
-	return fmt.Sprint(f.seen, f.buffer[:1], cap(f.buffer), len(f.cycle), *f.calls, f.counts[0].Load(), f.shared.got)
+	return fmt.Sprintf("%v %d %d %d %d %d %v",
+		f.seen, f.buffer[:1], cap(f.buffer), len(f.cycle), *f.calls, f.counts[0].Load(), f.shared.got)
 }
 
 func TestSubtasksGetTheirOwnMapsAndSlices(t *testing.T) {

@@ -82,7 +82,7 @@ func (l *Layout) Equal(a, b Pointer) bool {
 		case p.kind == partAny:
 			equal = *(*any)(x) == *(*any)(y)
 		default:
-			equal = *(*error)(x) == *(*error)(y) // all interfaces with methods compare alike
+			equal = *(*error)(x) == *(*error)(y) //nolint:errorlint // all interfaces with methods compare alike
 		}
 		if !equal {
 			return false

@@ -61,8 +61,8 @@ func (c utcCopier) replace(v reflect.Value) {
 			v.Set(reflect.ValueOf(v.Convert(timeType).Interface().(time.Time).UTC()).Convert(t))
 			return
 		}
-		for i := range v.NumField() {
-			c.replace(v.Field(i))
+		for _, field := range v.Fields() {
+			c.replace(field)
 		}
 	case reflect.Slice, reflect.Array:
 		if t.Kind() == reflect.Slice {

@@ -107,7 +107,7 @@ func extremeFold[T any, V cmp.Ordered](t *windowing.Transformation, value func(T
 	choose := func(best, v any) {
 		have, next := value(*best.(*T)), value(*v.(*T))
 		// cmp.Less orders NaN before every number, and < does not order it at all.
-		replacesNaN := cmp.Less(have, next) && !(have < next)
+		replacesNaN := cmp.Less(have, next) != (have < next)
 		if replacesNaN || largest && next > have || !largest && next < have {
 			*best.(*T) = *v.(*T)
 		}

@@ -118,7 +118,7 @@ func (s *snapshots) checkMeta(id string, m *raft.SnapshotMeta) error {
 // voters that Raft writes. That list has "id@address", or only the address of a member that was not known yet.
 func (s *snapshots) checkMembers(m *raft.SnapshotMeta) error {
 	var peers []string
-	if err := codec.NewDecoderBytes(m.Peers, msgpack).Decode(&peers); err != nil { //nolint:staticcheck // Raft still writes it
+	if err := codec.NewDecoderBytes(m.Peers, msgpack).Decode(&peers); err != nil {
 		return fmt.Errorf("its peers: %w", err)
 	}
 	voters := slices.DeleteFunc(slices.Clone(m.Configuration.Servers), func(v raft.Server) bool {
