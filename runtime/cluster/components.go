@@ -219,6 +219,7 @@ func jobMasterConfig(c *conf.Config, log *slog.Logger, service rpc.Service, rm r
 		ExceptionHistory:   conf.WebExceptionHistorySize.Get(c),
 		CheckpointHistory:  conf.WebCheckpointsHistory.Get(c),
 		StateBackend:       conf.StateBackendType.Get(c),
+		RescaleTimeout:     conf.ExecutionRescaleTimeout.Get(c),
 		RestoreAtOnce:      conf.ExecutionStateRecoveryAtOnce.Get(c),
 		Release:            Version(),
 	}

@@ -51,6 +51,7 @@ func (c config) withDefaults() config {
 	set(&c.SlotIdleTimeout, 50*time.Second)
 	set(&c.HeartbeatInterval, 10*time.Second)
 	set(&c.HeartbeatTimeout, 50*time.Second)
+	set(&c.RescaleTimeout, 5*time.Minute)
 	set(&c.RPCTimeout, 10*time.Second)
 	if c.ExceptionHistory <= 0 {
 		c.ExceptionHistory = 16

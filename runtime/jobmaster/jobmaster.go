@@ -165,6 +165,7 @@ func (m *JobMaster) Start() error {
 	}
 	m.ep.Run(func() {
 		m.rm.connect()
+		m.limitTrial()
 		m.checkpoints.start(begin)
 	})
 	return nil

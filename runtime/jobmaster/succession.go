@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/flink-go/flink-go/core"
@@ -110,6 +111,34 @@ func (m *JobMaster) tried() {
 		err := fmt.Errorf("it has restarted %d times before all of its tasks ran: %w", m.restarts, m.exec.Failure())
 		m.apply(m.exec.Fail(time.Now(), m.failure(core.E("run job", core.Invalid, m.cfg.Job.ID.String(), err))))
 	}
+}
+
+// limitTrial ends a trial whose tasks neither run nor fail, because they hang in Open, say.
+func (m *JobMaster) limitTrial() {
+	if !m.onTrial() {
+		return
+	}
+	m.ep.After(m.cfg.RescaleTimeout, func() {
+		if !m.onTrial() {
+			return
+		}
+		var starting []string
+		for n, v := range m.exec.Archive(time.Now(), "").Vertices {
+			for i, s := range v.Subtasks {
+				if state := s.Current.State; state == core.ExecutionDeploying || state == core.ExecutionInitializing {
+					name := m.cfg.Job.Vertices[n].Name
+					starting = append(starting, fmt.Sprintf("%s (%d/%d) is %s", name, i+1, len(v.Subtasks), state))
+				}
+			}
+		}
+		if len(starting) == 0 { // it waits for slots or a restart, which have limits of their own
+			m.limitTrial()
+			return
+		}
+		err := fmt.Errorf("its tasks did not start within %s (execution.rescale.timeout): %s",
+			m.cfg.RescaleTimeout, strings.Join(starting[:min(len(starting), 3)], ", "))
+		m.apply(m.exec.Fail(time.Now(), m.failure(core.E("run job", core.Invalid, m.cfg.Job.ID.String(), err))))
+	})
 }
 
 // Successor prepares the JobMaster that goes on with another graph of the job, after this one was suspended and closed. A
