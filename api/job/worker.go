@@ -19,7 +19,7 @@ func runWorker(c *graph.Compiled, o options) int {
 
 // openPebble opens the state backend on disk. Only programs have it: a daemon runs no user code and keeps no state.
 func openPebble(c worker.StateDiskConfig) (worker.StateDisk, error) {
-	d, err := pebble.Open(pebble.Config{Dir: c.Dir, Memory: c.Memory, Subtasks: c.Subtasks, Log: c.Log})
+	d, err := pebble.Open(pebble.Config{Dir: c.Dir, Memory: c.Memory, MaxMemory: c.MaxMemory, Subtasks: c.Subtasks, Log: c.Log})
 	if err != nil {
 		return nil, err // not d: a nil pointer in an interface is not nil
 	}

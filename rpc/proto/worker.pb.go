@@ -38,6 +38,7 @@ type ToWorker struct {
 	//	*ToWorker_Inspect
 	//	*ToWorker_Answer
 	Message       isToWorker_Message `protobuf_oneof:"message"`
+	Limits        *WorkerLimits      `protobuf:"bytes,20,opt,name=limits,proto3" json:"limits,omitempty"` // set when the slots of the job have changed; applied before the message
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -169,6 +170,13 @@ func (x *ToWorker) GetAnswer() *WorkerAnswer {
 	return nil
 }
 
+func (x *ToWorker) GetLimits() *WorkerLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
 type isToWorker_Message interface {
 	isToWorker_Message()
 }
@@ -233,6 +241,66 @@ func (*ToWorker_Inspect) isToWorker_Message() {}
 
 func (*ToWorker_Answer) isToWorker_Message() {}
 
+type WorkerLimits struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Slots         int32                  `protobuf:"varint,1,opt,name=slots,proto3" json:"slots,omitempty"`
+	MemoryBytes   int64                  `protobuf:"varint,2,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"` // as GOMEMLIMIT; 0: unchanged
+	Processors    int32                  `protobuf:"varint,3,opt,name=processors,proto3" json:"processors,omitempty"`                      // as GOMAXPROCS
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerLimits) Reset() {
+	*x = WorkerLimits{}
+	mi := &file_rpc_proto_worker_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerLimits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerLimits) ProtoMessage() {}
+
+func (x *WorkerLimits) ProtoReflect() protoreflect.Message {
+	mi := &file_rpc_proto_worker_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerLimits.ProtoReflect.Descriptor instead.
+func (*WorkerLimits) Descriptor() ([]byte, []int) {
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *WorkerLimits) GetSlots() int32 {
+	if x != nil {
+		return x.Slots
+	}
+	return 0
+}
+
+func (x *WorkerLimits) GetMemoryBytes() int64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *WorkerLimits) GetProcessors() int32 {
+	if x != nil {
+		return x.Processors
+	}
+	return 0
+}
+
 // WorkerInspection is a question that takes its time, so answers may come in another order.
 type WorkerInspection struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -244,7 +312,7 @@ type WorkerInspection struct {
 
 func (x *WorkerInspection) Reset() {
 	*x = WorkerInspection{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[1]
+	mi := &file_rpc_proto_worker_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -256,7 +324,7 @@ func (x *WorkerInspection) String() string {
 func (*WorkerInspection) ProtoMessage() {}
 
 func (x *WorkerInspection) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[1]
+	mi := &file_rpc_proto_worker_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -269,7 +337,7 @@ func (x *WorkerInspection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInspection.ProtoReflect.Descriptor instead.
 func (*WorkerInspection) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{1}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *WorkerInspection) GetId() int64 {
@@ -300,7 +368,7 @@ type WorkerStart struct {
 
 func (x *WorkerStart) Reset() {
 	*x = WorkerStart{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[2]
+	mi := &file_rpc_proto_worker_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -312,7 +380,7 @@ func (x *WorkerStart) String() string {
 func (*WorkerStart) ProtoMessage() {}
 
 func (x *WorkerStart) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[2]
+	mi := &file_rpc_proto_worker_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -325,7 +393,7 @@ func (x *WorkerStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStart.ProtoReflect.Descriptor instead.
 func (*WorkerStart) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{2}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *WorkerStart) GetJobId() []byte {
@@ -379,7 +447,7 @@ type WorkerStop struct {
 
 func (x *WorkerStop) Reset() {
 	*x = WorkerStop{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[3]
+	mi := &file_rpc_proto_worker_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -391,7 +459,7 @@ func (x *WorkerStop) String() string {
 func (*WorkerStop) ProtoMessage() {}
 
 func (x *WorkerStop) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[3]
+	mi := &file_rpc_proto_worker_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -404,7 +472,7 @@ func (x *WorkerStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStop.ProtoReflect.Descriptor instead.
 func (*WorkerStop) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{3}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WorkerStop) GetOver() bool {
@@ -422,7 +490,7 @@ type WorkerReportRequest struct {
 
 func (x *WorkerReportRequest) Reset() {
 	*x = WorkerReportRequest{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[4]
+	mi := &file_rpc_proto_worker_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +502,7 @@ func (x *WorkerReportRequest) String() string {
 func (*WorkerReportRequest) ProtoMessage() {}
 
 func (x *WorkerReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[4]
+	mi := &file_rpc_proto_worker_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +515,7 @@ func (x *WorkerReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerReportRequest.ProtoReflect.Descriptor instead.
 func (*WorkerReportRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{4}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{5}
 }
 
 type WorkerStackRequest struct {
@@ -458,7 +526,7 @@ type WorkerStackRequest struct {
 
 func (x *WorkerStackRequest) Reset() {
 	*x = WorkerStackRequest{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[5]
+	mi := &file_rpc_proto_worker_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -470,7 +538,7 @@ func (x *WorkerStackRequest) String() string {
 func (*WorkerStackRequest) ProtoMessage() {}
 
 func (x *WorkerStackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[5]
+	mi := &file_rpc_proto_worker_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -483,7 +551,7 @@ func (x *WorkerStackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStackRequest.ProtoReflect.Descriptor instead.
 func (*WorkerStackRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{5}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{6}
 }
 
 type FromWorker struct {
@@ -506,7 +574,7 @@ type FromWorker struct {
 
 func (x *FromWorker) Reset() {
 	*x = FromWorker{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[6]
+	mi := &file_rpc_proto_worker_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -518,7 +586,7 @@ func (x *FromWorker) String() string {
 func (*FromWorker) ProtoMessage() {}
 
 func (x *FromWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[6]
+	mi := &file_rpc_proto_worker_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -531,7 +599,7 @@ func (x *FromWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FromWorker.ProtoReflect.Descriptor instead.
 func (*FromWorker) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{6}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FromWorker) GetMessage() isFromWorker_Message {
@@ -691,7 +759,7 @@ type WorkerInspected struct {
 
 func (x *WorkerInspected) Reset() {
 	*x = WorkerInspected{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[7]
+	mi := &file_rpc_proto_worker_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +771,7 @@ func (x *WorkerInspected) String() string {
 func (*WorkerInspected) ProtoMessage() {}
 
 func (x *WorkerInspected) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[7]
+	mi := &file_rpc_proto_worker_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +784,7 @@ func (x *WorkerInspected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInspected.ProtoReflect.Descriptor instead.
 func (*WorkerInspected) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{7}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WorkerInspected) GetId() int64 {
@@ -748,7 +816,7 @@ type WorkerReady struct {
 
 func (x *WorkerReady) Reset() {
 	*x = WorkerReady{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[8]
+	mi := &file_rpc_proto_worker_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -760,7 +828,7 @@ func (x *WorkerReady) String() string {
 func (*WorkerReady) ProtoMessage() {}
 
 func (x *WorkerReady) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[8]
+	mi := &file_rpc_proto_worker_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -773,7 +841,7 @@ func (x *WorkerReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerReady.ProtoReflect.Descriptor instead.
 func (*WorkerReady) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{8}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{9}
 }
 
 type WorkerFailed struct {
@@ -785,7 +853,7 @@ type WorkerFailed struct {
 
 func (x *WorkerFailed) Reset() {
 	*x = WorkerFailed{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[9]
+	mi := &file_rpc_proto_worker_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -797,7 +865,7 @@ func (x *WorkerFailed) String() string {
 func (*WorkerFailed) ProtoMessage() {}
 
 func (x *WorkerFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[9]
+	mi := &file_rpc_proto_worker_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -810,7 +878,7 @@ func (x *WorkerFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerFailed.ProtoReflect.Descriptor instead.
 func (*WorkerFailed) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{9}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *WorkerFailed) GetCause() *ErrorInfo {
@@ -831,7 +899,7 @@ type WorkerReport struct {
 
 func (x *WorkerReport) Reset() {
 	*x = WorkerReport{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[10]
+	mi := &file_rpc_proto_worker_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -843,7 +911,7 @@ func (x *WorkerReport) String() string {
 func (*WorkerReport) ProtoMessage() {}
 
 func (x *WorkerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[10]
+	mi := &file_rpc_proto_worker_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -856,7 +924,7 @@ func (x *WorkerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerReport.ProtoReflect.Descriptor instead.
 func (*WorkerReport) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{10}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WorkerReport) GetTasks() []*TaskReport {
@@ -889,7 +957,7 @@ type WorkerStacks struct {
 
 func (x *WorkerStacks) Reset() {
 	*x = WorkerStacks{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[11]
+	mi := &file_rpc_proto_worker_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -901,7 +969,7 @@ func (x *WorkerStacks) String() string {
 func (*WorkerStacks) ProtoMessage() {}
 
 func (x *WorkerStacks) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[11]
+	mi := &file_rpc_proto_worker_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -914,7 +982,7 @@ func (x *WorkerStacks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStacks.ProtoReflect.Descriptor instead.
 func (*WorkerStacks) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{11}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WorkerStacks) GetDump() string {
@@ -936,7 +1004,7 @@ type WorkerCall struct {
 
 func (x *WorkerCall) Reset() {
 	*x = WorkerCall{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[12]
+	mi := &file_rpc_proto_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +1016,7 @@ func (x *WorkerCall) String() string {
 func (*WorkerCall) ProtoMessage() {}
 
 func (x *WorkerCall) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[12]
+	mi := &file_rpc_proto_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +1029,7 @@ func (x *WorkerCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerCall.ProtoReflect.Descriptor instead.
 func (*WorkerCall) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{12}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WorkerCall) GetNumber() uint64 {
@@ -996,7 +1064,7 @@ type WorkerAnswer struct {
 
 func (x *WorkerAnswer) Reset() {
 	*x = WorkerAnswer{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[13]
+	mi := &file_rpc_proto_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1076,7 @@ func (x *WorkerAnswer) String() string {
 func (*WorkerAnswer) ProtoMessage() {}
 
 func (x *WorkerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[13]
+	mi := &file_rpc_proto_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1089,7 @@ func (x *WorkerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerAnswer.ProtoReflect.Descriptor instead.
 func (*WorkerAnswer) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{13}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WorkerAnswer) GetNumber() uint64 {
@@ -1050,7 +1118,7 @@ var File_rpc_proto_worker_proto protoreflect.FileDescriptor
 const file_rpc_proto_worker_proto_rawDesc = "" +
 	"\n" +
 	"\x16rpc/proto/worker.proto\x12\n" +
-	"flinkgo.v1\x1a\x1arpc/proto/checkpoint.proto\x1a\x16rpc/proto/common.proto\x1a\x19rpc/proto/jobmaster.proto\x1a\x1crpc/proto/taskexecutor.proto\"\xd5\x04\n" +
+	"flinkgo.v1\x1a\x1arpc/proto/checkpoint.proto\x1a\x16rpc/proto/common.proto\x1a\x19rpc/proto/jobmaster.proto\x1a\x1crpc/proto/taskexecutor.proto\"\x87\x05\n" +
 	"\bToWorker\x12/\n" +
 	"\x05start\x18\x01 \x01(\v2\x17.flinkgo.v1.WorkerStartH\x00R\x05start\x128\n" +
 	"\x06deploy\x18\x02 \x01(\v2\x1e.flinkgo.v1.SubmitTasksRequestH\x00R\x06deploy\x128\n" +
@@ -1064,8 +1132,15 @@ const file_rpc_proto_worker_proto_rawDesc = "" +
 	"checkpoint\x128\n" +
 	"\ainspect\x18\t \x01(\v2\x1c.flinkgo.v1.WorkerInspectionH\x00R\ainspect\x122\n" +
 	"\x06answer\x18\n" +
-	" \x01(\v2\x18.flinkgo.v1.WorkerAnswerH\x00R\x06answerB\t\n" +
-	"\amessage\"]\n" +
+	" \x01(\v2\x18.flinkgo.v1.WorkerAnswerH\x00R\x06answer\x120\n" +
+	"\x06limits\x18\x14 \x01(\v2\x18.flinkgo.v1.WorkerLimitsR\x06limitsB\t\n" +
+	"\amessage\"g\n" +
+	"\fWorkerLimits\x12\x14\n" +
+	"\x05slots\x18\x01 \x01(\x05R\x05slots\x12!\n" +
+	"\fmemory_bytes\x18\x02 \x01(\x03R\vmemoryBytes\x12\x1e\n" +
+	"\n" +
+	"processors\x18\x03 \x01(\x05R\n" +
+	"processors\"]\n" +
 	"\x10WorkerInspection\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x129\n" +
 	"\arequest\x18\x02 \x01(\v2\x1f.flinkgo.v1.InspectTasksRequestR\arequest\"\x93\x02\n" +
@@ -1134,69 +1209,71 @@ func file_rpc_proto_worker_proto_rawDescGZIP() []byte {
 	return file_rpc_proto_worker_proto_rawDescData
 }
 
-var file_rpc_proto_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_rpc_proto_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_rpc_proto_worker_proto_goTypes = []any{
 	(*ToWorker)(nil),                     // 0: flinkgo.v1.ToWorker
-	(*WorkerInspection)(nil),             // 1: flinkgo.v1.WorkerInspection
-	(*WorkerStart)(nil),                  // 2: flinkgo.v1.WorkerStart
-	(*WorkerStop)(nil),                   // 3: flinkgo.v1.WorkerStop
-	(*WorkerReportRequest)(nil),          // 4: flinkgo.v1.WorkerReportRequest
-	(*WorkerStackRequest)(nil),           // 5: flinkgo.v1.WorkerStackRequest
-	(*FromWorker)(nil),                   // 6: flinkgo.v1.FromWorker
-	(*WorkerInspected)(nil),              // 7: flinkgo.v1.WorkerInspected
-	(*WorkerReady)(nil),                  // 8: flinkgo.v1.WorkerReady
-	(*WorkerFailed)(nil),                 // 9: flinkgo.v1.WorkerFailed
-	(*WorkerReport)(nil),                 // 10: flinkgo.v1.WorkerReport
-	(*WorkerStacks)(nil),                 // 11: flinkgo.v1.WorkerStacks
-	(*WorkerCall)(nil),                   // 12: flinkgo.v1.WorkerCall
-	(*WorkerAnswer)(nil),                 // 13: flinkgo.v1.WorkerAnswer
-	nil,                                  // 14: flinkgo.v1.WorkerStart.ConfigEntry
-	(*SubmitTasksRequest)(nil),           // 15: flinkgo.v1.SubmitTasksRequest
-	(*CancelTasksRequest)(nil),           // 16: flinkgo.v1.CancelTasksRequest
-	(*DeliverOperatorEventsRequest)(nil), // 17: flinkgo.v1.DeliverOperatorEventsRequest
-	(*CheckpointTasksRequest)(nil),       // 18: flinkgo.v1.CheckpointTasksRequest
-	(*InspectTasksRequest)(nil),          // 19: flinkgo.v1.InspectTasksRequest
-	(*TaskState)(nil),                    // 20: flinkgo.v1.TaskState
-	(*OperatorEvent)(nil),                // 21: flinkgo.v1.OperatorEvent
-	(*CheckpointReport)(nil),             // 22: flinkgo.v1.CheckpointReport
-	(*InspectTasksResponse)(nil),         // 23: flinkgo.v1.InspectTasksResponse
-	(*ErrorInfo)(nil),                    // 24: flinkgo.v1.ErrorInfo
-	(*TaskReport)(nil),                   // 25: flinkgo.v1.TaskReport
-	(*MetricGroup)(nil),                  // 26: flinkgo.v1.MetricGroup
+	(*WorkerLimits)(nil),                 // 1: flinkgo.v1.WorkerLimits
+	(*WorkerInspection)(nil),             // 2: flinkgo.v1.WorkerInspection
+	(*WorkerStart)(nil),                  // 3: flinkgo.v1.WorkerStart
+	(*WorkerStop)(nil),                   // 4: flinkgo.v1.WorkerStop
+	(*WorkerReportRequest)(nil),          // 5: flinkgo.v1.WorkerReportRequest
+	(*WorkerStackRequest)(nil),           // 6: flinkgo.v1.WorkerStackRequest
+	(*FromWorker)(nil),                   // 7: flinkgo.v1.FromWorker
+	(*WorkerInspected)(nil),              // 8: flinkgo.v1.WorkerInspected
+	(*WorkerReady)(nil),                  // 9: flinkgo.v1.WorkerReady
+	(*WorkerFailed)(nil),                 // 10: flinkgo.v1.WorkerFailed
+	(*WorkerReport)(nil),                 // 11: flinkgo.v1.WorkerReport
+	(*WorkerStacks)(nil),                 // 12: flinkgo.v1.WorkerStacks
+	(*WorkerCall)(nil),                   // 13: flinkgo.v1.WorkerCall
+	(*WorkerAnswer)(nil),                 // 14: flinkgo.v1.WorkerAnswer
+	nil,                                  // 15: flinkgo.v1.WorkerStart.ConfigEntry
+	(*SubmitTasksRequest)(nil),           // 16: flinkgo.v1.SubmitTasksRequest
+	(*CancelTasksRequest)(nil),           // 17: flinkgo.v1.CancelTasksRequest
+	(*DeliverOperatorEventsRequest)(nil), // 18: flinkgo.v1.DeliverOperatorEventsRequest
+	(*CheckpointTasksRequest)(nil),       // 19: flinkgo.v1.CheckpointTasksRequest
+	(*InspectTasksRequest)(nil),          // 20: flinkgo.v1.InspectTasksRequest
+	(*TaskState)(nil),                    // 21: flinkgo.v1.TaskState
+	(*OperatorEvent)(nil),                // 22: flinkgo.v1.OperatorEvent
+	(*CheckpointReport)(nil),             // 23: flinkgo.v1.CheckpointReport
+	(*InspectTasksResponse)(nil),         // 24: flinkgo.v1.InspectTasksResponse
+	(*ErrorInfo)(nil),                    // 25: flinkgo.v1.ErrorInfo
+	(*TaskReport)(nil),                   // 26: flinkgo.v1.TaskReport
+	(*MetricGroup)(nil),                  // 27: flinkgo.v1.MetricGroup
 }
 var file_rpc_proto_worker_proto_depIdxs = []int32{
-	2,  // 0: flinkgo.v1.ToWorker.start:type_name -> flinkgo.v1.WorkerStart
-	15, // 1: flinkgo.v1.ToWorker.deploy:type_name -> flinkgo.v1.SubmitTasksRequest
-	16, // 2: flinkgo.v1.ToWorker.cancel:type_name -> flinkgo.v1.CancelTasksRequest
-	17, // 3: flinkgo.v1.ToWorker.events:type_name -> flinkgo.v1.DeliverOperatorEventsRequest
-	3,  // 4: flinkgo.v1.ToWorker.stop:type_name -> flinkgo.v1.WorkerStop
-	4,  // 5: flinkgo.v1.ToWorker.report:type_name -> flinkgo.v1.WorkerReportRequest
-	5,  // 6: flinkgo.v1.ToWorker.stacks:type_name -> flinkgo.v1.WorkerStackRequest
-	18, // 7: flinkgo.v1.ToWorker.checkpoint:type_name -> flinkgo.v1.CheckpointTasksRequest
-	1,  // 8: flinkgo.v1.ToWorker.inspect:type_name -> flinkgo.v1.WorkerInspection
-	13, // 9: flinkgo.v1.ToWorker.answer:type_name -> flinkgo.v1.WorkerAnswer
-	19, // 10: flinkgo.v1.WorkerInspection.request:type_name -> flinkgo.v1.InspectTasksRequest
-	14, // 11: flinkgo.v1.WorkerStart.config:type_name -> flinkgo.v1.WorkerStart.ConfigEntry
-	8,  // 12: flinkgo.v1.FromWorker.ready:type_name -> flinkgo.v1.WorkerReady
-	9,  // 13: flinkgo.v1.FromWorker.failed:type_name -> flinkgo.v1.WorkerFailed
-	20, // 14: flinkgo.v1.FromWorker.state:type_name -> flinkgo.v1.TaskState
-	21, // 15: flinkgo.v1.FromWorker.event:type_name -> flinkgo.v1.OperatorEvent
-	10, // 16: flinkgo.v1.FromWorker.report:type_name -> flinkgo.v1.WorkerReport
-	11, // 17: flinkgo.v1.FromWorker.stacks:type_name -> flinkgo.v1.WorkerStacks
-	22, // 18: flinkgo.v1.FromWorker.checkpoint:type_name -> flinkgo.v1.CheckpointReport
-	7,  // 19: flinkgo.v1.FromWorker.inspected:type_name -> flinkgo.v1.WorkerInspected
-	12, // 20: flinkgo.v1.FromWorker.call:type_name -> flinkgo.v1.WorkerCall
-	23, // 21: flinkgo.v1.WorkerInspected.response:type_name -> flinkgo.v1.InspectTasksResponse
-	24, // 22: flinkgo.v1.WorkerInspected.cause:type_name -> flinkgo.v1.ErrorInfo
-	24, // 23: flinkgo.v1.WorkerFailed.cause:type_name -> flinkgo.v1.ErrorInfo
-	25, // 24: flinkgo.v1.WorkerReport.tasks:type_name -> flinkgo.v1.TaskReport
-	26, // 25: flinkgo.v1.WorkerReport.process:type_name -> flinkgo.v1.MetricGroup
-	24, // 26: flinkgo.v1.WorkerAnswer.error:type_name -> flinkgo.v1.ErrorInfo
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	3,  // 0: flinkgo.v1.ToWorker.start:type_name -> flinkgo.v1.WorkerStart
+	16, // 1: flinkgo.v1.ToWorker.deploy:type_name -> flinkgo.v1.SubmitTasksRequest
+	17, // 2: flinkgo.v1.ToWorker.cancel:type_name -> flinkgo.v1.CancelTasksRequest
+	18, // 3: flinkgo.v1.ToWorker.events:type_name -> flinkgo.v1.DeliverOperatorEventsRequest
+	4,  // 4: flinkgo.v1.ToWorker.stop:type_name -> flinkgo.v1.WorkerStop
+	5,  // 5: flinkgo.v1.ToWorker.report:type_name -> flinkgo.v1.WorkerReportRequest
+	6,  // 6: flinkgo.v1.ToWorker.stacks:type_name -> flinkgo.v1.WorkerStackRequest
+	19, // 7: flinkgo.v1.ToWorker.checkpoint:type_name -> flinkgo.v1.CheckpointTasksRequest
+	2,  // 8: flinkgo.v1.ToWorker.inspect:type_name -> flinkgo.v1.WorkerInspection
+	14, // 9: flinkgo.v1.ToWorker.answer:type_name -> flinkgo.v1.WorkerAnswer
+	1,  // 10: flinkgo.v1.ToWorker.limits:type_name -> flinkgo.v1.WorkerLimits
+	20, // 11: flinkgo.v1.WorkerInspection.request:type_name -> flinkgo.v1.InspectTasksRequest
+	15, // 12: flinkgo.v1.WorkerStart.config:type_name -> flinkgo.v1.WorkerStart.ConfigEntry
+	9,  // 13: flinkgo.v1.FromWorker.ready:type_name -> flinkgo.v1.WorkerReady
+	10, // 14: flinkgo.v1.FromWorker.failed:type_name -> flinkgo.v1.WorkerFailed
+	21, // 15: flinkgo.v1.FromWorker.state:type_name -> flinkgo.v1.TaskState
+	22, // 16: flinkgo.v1.FromWorker.event:type_name -> flinkgo.v1.OperatorEvent
+	11, // 17: flinkgo.v1.FromWorker.report:type_name -> flinkgo.v1.WorkerReport
+	12, // 18: flinkgo.v1.FromWorker.stacks:type_name -> flinkgo.v1.WorkerStacks
+	23, // 19: flinkgo.v1.FromWorker.checkpoint:type_name -> flinkgo.v1.CheckpointReport
+	8,  // 20: flinkgo.v1.FromWorker.inspected:type_name -> flinkgo.v1.WorkerInspected
+	13, // 21: flinkgo.v1.FromWorker.call:type_name -> flinkgo.v1.WorkerCall
+	24, // 22: flinkgo.v1.WorkerInspected.response:type_name -> flinkgo.v1.InspectTasksResponse
+	25, // 23: flinkgo.v1.WorkerInspected.cause:type_name -> flinkgo.v1.ErrorInfo
+	25, // 24: flinkgo.v1.WorkerFailed.cause:type_name -> flinkgo.v1.ErrorInfo
+	26, // 25: flinkgo.v1.WorkerReport.tasks:type_name -> flinkgo.v1.TaskReport
+	27, // 26: flinkgo.v1.WorkerReport.process:type_name -> flinkgo.v1.MetricGroup
+	25, // 27: flinkgo.v1.WorkerAnswer.error:type_name -> flinkgo.v1.ErrorInfo
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_rpc_proto_worker_proto_init() }
@@ -1220,7 +1297,7 @@ func file_rpc_proto_worker_proto_init() {
 		(*ToWorker_Inspect)(nil),
 		(*ToWorker_Answer)(nil),
 	}
-	file_rpc_proto_worker_proto_msgTypes[6].OneofWrappers = []any{
+	file_rpc_proto_worker_proto_msgTypes[7].OneofWrappers = []any{
 		(*FromWorker_Ready)(nil),
 		(*FromWorker_Failed)(nil),
 		(*FromWorker_State)(nil),
@@ -1237,7 +1314,7 @@ func file_rpc_proto_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rpc_proto_worker_proto_rawDesc), len(file_rpc_proto_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

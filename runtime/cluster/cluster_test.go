@@ -74,12 +74,6 @@ func TestWorkDirIsLocked(t *testing.T) {
 	if _, err := os.Stat(again.path); !os.IsNotExist(err) {
 		t.Errorf("the directory is left behind: %v", err)
 	}
-	if err := os.Mkdir(filepath.Join(base, "open"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := openWorkDir(base, "open"); core.KindOf(err) != core.PermissionDenied {
-		t.Errorf("error %v for a directory that others may read", err)
-	}
 }
 
 // B-19: a port in use is named, with its user where that is known.

@@ -66,7 +66,7 @@ func JobManagerMain(args, environ []string, stderr io.Writer, checkpoints *stora
 // TaskManagerMain is main of a TaskManager process.
 func TaskManagerMain(args, environ []string, stderr io.Writer) int {
 	return runProcess("taskmanager", args, environ, stderr, conf.TaskManagerLogPath, func(c *conf.Config, log *slog.Logger) (component, error) {
-		return StartTaskManager(c, log)
+		return startTaskManager(c, log, true)
 	})
 }
 

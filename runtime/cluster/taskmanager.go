@@ -43,6 +43,8 @@ type TaskManager struct {
 	executor *taskexecutor.TaskExecutor
 	tasks    atomic.Pointer[taskexecutor.TaskExecutor] // executor, for the goroutines that answer metric queries
 
+	ownProcess bool
+
 	closing sync.Once
 	closed  error
 }
@@ -50,11 +52,26 @@ type TaskManager struct {
 // StartTaskManager starts a TaskManager with the configuration c and returns when it is registering at its
 // JobManager.
 func StartTaskManager(c *conf.Config, log *slog.Logger) (*TaskManager, error) {
+	return startTaskManager(c, log, false)
+}
+
+// startTaskManager takes whether the process is the TaskManager's alone.
+func startTaskManager(c *conf.Config, log *slog.Logger, ownProcess bool) (*TaskManager, error) {
 	if err := c.CheckListeners(conf.TaskManagerBindHost); err != nil {
 		return nil, err
 	}
 	warnInsecure(c, log)
-	m := &TaskManager{}
+	if budget, container := process.MemoryBudget(); container {
+		var err error
+		if c, err = fitMemory(c, budget, log); err != nil {
+			return nil, err
+		}
+	}
+	if ports, slots := len(dataPorts(c).All()), conf.TaskManagerNumberOfTaskSlots.Get(c); dataPorts(c)[0].From != 0 && ports < slots {
+		log.Warn("each job needs a data port of its own, so fewer jobs than slots can run here; set a wider range",
+			"key", conf.TaskManagerDataBindPort.Key, "ports", ports, "slots", slots)
+	}
+	m := &TaskManager{ownProcess: ownProcess}
 	if err := m.start(c, log); err != nil {
 		return nil, errors.Join(err, m.Close(context.Background()))
 	}
@@ -276,24 +293,35 @@ func (m *TaskManager) launcher(c *conf.Config, cfg taskexecutor.Config, log *slo
 		SlotsTotal:    cfg.Slots,
 		Sandbox:       conf.WorkerSandbox.Get(c),
 		Env:           c.WorkerEnvironment(),
+		AdoptOrphans:  m.ownProcess,
 		Unresponsive:  conf.HeartbeatTimeout.Get(c),
 		Log:           log,
 	})
 }
 
-// listenData binds the data listener of a worker.
-func listenData(c *conf.Config, host string) (net.Listener, error) {
-	ports := onePort(conf.TaskManagerDataPort.Get(c))
+func dataPorts(c *conf.Config) conf.Ports {
 	if bind, set := conf.TaskManagerDataBindPort.Lookup(c); set {
-		ports = bind
+		return bind
 	}
-	return listen(host, ports, conf.TaskManagerDataPort.Key)
+	return onePort(conf.TaskManagerDataPort.Get(c))
 }
 
-// hardware describes this machine (S-113).
+// listenData binds the data listener of a worker.
+func listenData(c *conf.Config, host string) (net.Listener, error) {
+	l, err := listen(host, dataPorts(c), conf.TaskManagerDataPort.Key)
+	if err != nil {
+		return nil, fmt.Errorf("%w; each job needs a port of its own: set a range in %s", err, conf.TaskManagerDataBindPort.Key)
+	}
+	return l, nil
+}
+
+// hardware describes this machine, or the container's part of it.
 func hardware() core.HardwareDescription {
 	total, free := machineMemory()
-	return core.HardwareDescription{CPUCores: goruntime.NumCPU(), PhysicalMemory: total, FreeMemory: free}
+	if limit, container := process.MachineMemory(); container {
+		total, free = limit, min(free, limit)
+	}
+	return core.HardwareDescription{CPUCores: goruntime.GOMAXPROCS(0), PhysicalMemory: total, FreeMemory: free}
 }
 
 // Ready tells how the TaskManager is reached.

@@ -101,13 +101,13 @@ func (l *Local) tokenFile() string {
 	return ""
 }
 
-// readTokens reads a token file, which must belong to its reader alone.
+// readTokens reads a token file, which only its owner and group may access: Kubernetes mounts Secrets for a group.
 func readTokens(path string) ([]web.Token, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, core.E("read REST tokens", core.Invalid, "", err)
 	}
-	if info.Mode().Perm()&0o077 != 0 {
+	if info.Mode().Perm()&0o007 != 0 {
 		return nil, core.E("read REST tokens", core.PermissionDenied, "", fmt.Errorf("%s may be read by others (mode %#o): want 0600", path, info.Mode().Perm()))
 	}
 	b, err := os.ReadFile(path)

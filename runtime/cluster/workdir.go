@@ -33,8 +33,11 @@ func openWorkDir(base, name string) (*workDir, error) {
 		return nil, fail(core.Invalid, err)
 	} else if !info.IsDir() {
 		return nil, fail(core.Invalid, fmt.Errorf("%s is not a directory", path))
-	} else if info.Mode().Perm()&0o077 != 0 {
-		return nil, fail(core.PermissionDenied, fmt.Errorf("%s may be used by others (mode %#o): want 0700", path, info.Mode().Perm()))
+	} else if mode := info.Mode(); mode&0o002 != 0 {
+		return nil, fail(core.PermissionDenied, fmt.Errorf("%s is writable by others (mode %#o): chmod o-rwx it", path, mode.Perm()))
+	} else if mode&0o007 != 0 {
+		// Group access stays, since Kubernetes grants volumes that way. Another user's mount point cannot be changed.
+		_ = os.Chmod(path, mode&^0o007)
 	}
 	lock, err := lockDir(path)
 	if err != nil {

@@ -2,6 +2,7 @@ package taskexecutor
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -355,6 +356,20 @@ func TestFreeSlotWaitsForTasks(t *testing.T) {
 		b.wantFree(2)
 		b.wantStates("0_0 RUNNING", "0_0 CANCELED")
 		w.die("stopped")
+	})
+}
+
+func TestWorkerIsResizedWithTheSlotsOfItsJob(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, b *bed) {
+		b.deploy(b.slot(0), 0, 0)
+		w := b.workers.last()
+		b.free(b.slot(1))
+		b.wantFree(1)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if w.spec.Slots != 1 || !slices.Equal(w.resized, []int{2, 1}) {
+			t.Errorf("started with %d slots, resized to %v", w.spec.Slots, w.resized)
+		}
 	})
 }
 

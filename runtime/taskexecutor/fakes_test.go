@@ -262,11 +262,18 @@ type fakeWorker struct {
 	obeys     bool
 	deployed  []*pb.ExecutionAttemptID
 	delivered []string
+	resized   []int
 	stopped   bool
 	jobOver   bool // so it was stopped
 	killed    error
 	over      bool
 	busy      chan struct{} // nil, or Report waits for its end
+}
+
+func (w *fakeWorker) Resize(slots int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.resized = append(w.resized, slots)
 }
 
 func (w *fakeWorker) Deploy(in *pb.SubmitTasksRequest) {

@@ -109,6 +109,12 @@ func (w *inProcessWorker) Deploy(in *pb.SubmitTasksRequest) {
 	}
 }
 
+func (w *inProcessWorker) Resize(slots int) {
+	if h := w.running(); h != nil {
+		h.Resize(slots)
+	}
+}
+
 func (w *inProcessWorker) Cancel(attempts []*pb.ExecutionAttemptID) {
 	if h := w.running(); h != nil {
 		h.Cancel(attempts)

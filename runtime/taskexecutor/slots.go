@@ -82,6 +82,7 @@ func (t *TaskExecutor) requestSlot(in *pb.RequestSlotRequest) error {
 		return err
 	}
 	j.allocs[alloc] = struct{}{}
+	j.resize()
 	t.log.Info("slot allocated", keySlot, in.GetSlot().GetNumber(), keyJob, id, keyAlloc, alloc)
 	t.armExpiry()
 	t.connect(j)
@@ -145,6 +146,7 @@ func (t *TaskExecutor) finishFree(j *job, alloc core.AllocationID) {
 	t.notifyFree(s)
 	t.armExpiry()
 	if len(j.allocs) > 0 {
+		j.resize()
 		return
 	}
 	if j.worker != nil {

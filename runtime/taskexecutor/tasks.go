@@ -30,6 +30,7 @@ type workerEntry struct {
 	job    *job
 	number int
 	worker Worker
+	slots  int // that it is sized for
 
 	overdue bool     // killed because a task ignored its cancellation; main goroutine only
 	metrics measured // of the last report; main goroutine only
@@ -166,6 +167,17 @@ func (t *TaskExecutor) submit(in *pb.SubmitTasksRequest) error {
 	return nil
 }
 
+// resize gives the job's worker, if it has one, the limits of the slots that the job holds now.
+func (j *job) resize() {
+	if j.worker == nil || j.worker.slots == len(j.allocs) {
+		return
+	}
+	j.worker.slots = len(j.allocs)
+	if w, ok := j.worker.worker.(Resizable); ok {
+		w.Resize(len(j.allocs))
+	}
+}
+
 func (j *job) knows(id core.ExecutionAttemptID) bool {
 	n, ok := j.newest[subtask{id.Graph, id.Vertex, id.Subtask}]
 	return ok && id.Attempt <= n
@@ -176,7 +188,7 @@ func (j *job) note(id core.ExecutionAttemptID) {
 }
 
 func (t *TaskExecutor) startWorker(j *job, in *pb.SubmitTasksRequest) {
-	w := &workerEntry{t: t, job: j, number: j.workers}
+	w := &workerEntry{t: t, job: j, number: j.workers, slots: len(j.allocs)}
 	j.workers++
 	j.worker = w
 	t.running[w] = struct{}{}

@@ -50,6 +50,12 @@ type WorkerEvents interface {
 	Exited(cause *pb.ErrorInfo)
 }
 
+// Resizable is a Worker whose limits follow the slots of its job.
+type Resizable interface {
+	// Resize says how many slots the job holds now. It keeps its order with the methods of Worker.
+	Resize(slots int)
+}
+
 // Worker runs the subtasks of one job. Its methods may be called from any goroutine; those without a context do not
 // block and keep their order. After Exited all of them do nothing.
 type Worker interface {

@@ -213,6 +213,10 @@ func (s *server) loop(ctx context.Context) int {
 		if err := ReadFrame(s.frames, m); err != nil {
 			return s.readFailed(err)
 		}
+		if l := m.GetLimits(); l != nil {
+			setLimits(l)
+			s.host.Resize(int(l.GetSlots()))
+		}
 		switch m := m.GetMessage().(type) {
 		case *pb.ToWorker_Deploy:
 			s.host.Deploy(m.Deploy)

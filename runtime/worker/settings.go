@@ -14,6 +14,7 @@ type settings struct {
 	stateBackend   string // of jobs that choose none
 	stateDir       string // "": a temporary directory
 	managedPerSlot int64  // bytes
+	slots          int    // of the TaskManager
 	localBackup    bool   // keep copies of checkpoints on this machine
 	inlineState    int    // bytes up to which the state of a subtask has no file
 	encrypted      bool   // connections to other workers
@@ -68,6 +69,7 @@ func readSettings(from map[string]string) (settings, error) {
 		stateBackend:   conf.StateBackendType.Get(c),
 		stateDir:       conf.StateBackendPebbleLocalDir.Get(c),
 		managedPerSlot: int64(c.ManagedMemoryPerSlot()),
+		slots:          conf.TaskManagerNumberOfTaskSlots.Get(c),
 		localBackup:    conf.ExecutionCheckpointingLocalBackup.Get(c),
 		pipelines:      c.Pipelines(),
 		inlineState:    inlineState(conf.ExecutionCheckpointingInlineThreshold.Get(c)),

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/runtime/task"
@@ -23,10 +24,11 @@ type StateDisk interface {
 
 // StateDiskConfig says where a StateDisk is and what it may use.
 type StateDiskConfig struct {
-	Dir      string
-	Memory   int64 // bytes, of all stores together
-	Subtasks int   // how many stores are to be expected
-	Log      *slog.Logger
+	Dir       string
+	Memory    int64 // bytes, of all stores together
+	MaxMemory int64 // up to which Memory can grow with the slots
+	Subtasks  int   // how many stores are to be expected
+	Log       *slog.Logger
 }
 
 // OpenStateDisk opens a StateDisk. Programs hand it in, so that processes that run none do without a database.
@@ -34,8 +36,9 @@ type OpenStateDisk func(StateDiskConfig) (StateDisk, error)
 
 // disk is where the tasks of a Host keep their state, opened by the first of them.
 type disk struct {
-	mu   sync.Mutex
-	open StateDisk
+	mu    sync.Mutex
+	open  StateDisk
+	slots atomic.Int64 // since the last Resize; 0: those of the configuration
 }
 
 // openState returns what opens the state of a task on disk, nil if the job keeps it on the heap.
@@ -61,12 +64,13 @@ func (h *Host) stateDisk() (StateDisk, error) {
 	if h.cfg.OpenStateDisk == nil {
 		return nil, errors.New("this worker keeps no state on disk")
 	}
-	slots := max(h.cfg.Slots, 1)
+	slots := max(h.slots(), 1)
 	d, err := h.cfg.OpenStateDisk(StateDiskConfig{
-		Dir:      cmp.Or(h.set.stateDir, os.TempDir()),
-		Memory:   h.set.managedPerSlot * int64(slots),
-		Subtasks: slots * statefulVertices(h.cfg.Submitted),
-		Log:      h.log,
+		Dir:       cmp.Or(h.set.stateDir, os.TempDir()),
+		Memory:    h.set.managedPerSlot * int64(slots),
+		MaxMemory: h.set.managedPerSlot * int64(h.set.slots),
+		Subtasks:  slots * statefulVertices(h.cfg.Submitted),
+		Log:       h.log,
 	})
 	if err != nil {
 		return nil, err
@@ -81,7 +85,9 @@ func (d *disk) close() error {
 	if d.open == nil {
 		return nil
 	}
-	return d.open.Close()
+	open := d.open
+	d.open = nil
+	return open.Close()
 }
 
 // statefulVertices counts the vertices of which each subtask has a store.

@@ -42,7 +42,7 @@ func runTask(h *Host, chain *graph.Chain, id core.ExecutionAttemptID, locations 
 		Events:      taskEvents{t},
 		SegmentSize: h.set.segmentSize,
 		OpenState:   h.openState(),
-		Pipelines:   h.pipelines,
+		Pipelines:   h.currentPipelines(),
 		Latency:     h.set.latencyOf(&h.cfg.Submitted.Config),
 
 		Checkpointing: h.checkpoints.of(checkpoints, h.cfg.Submitted.Vertex(id.Vertex), id.Subtask),

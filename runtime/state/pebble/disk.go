@@ -32,6 +32,8 @@ type Config struct {
 	// Memory bounds what all stores take together, in bytes, at least 8 MiB: half of it is for blocks and writes
 	// of databases, half for the indexes of logs and for decoded state above, see Store.CacheBudget.
 	Memory int64
+	// MaxMemory is up to where Resize can raise Memory; 0 is Memory.
+	MaxMemory int64
 	// Subtasks is how many stores are to be expected; memory that is not shared is divided by it. 0 is 1.
 	Subtasks int
 	// Files bounds the open files; 0 is 1000.
@@ -50,8 +52,9 @@ type Disk struct {
 	cache *pebble.Cache
 	files *pebble.FileCache
 
-	mu     sync.Mutex
-	opened int // stores so far, for their names
+	mu      sync.Mutex
+	opened  int    // stores so far, for their names
+	release func() // of the part of cache that is beyond the current memory
 }
 
 // prefix begins the names of the directories of workers.
@@ -60,6 +63,7 @@ const prefix = "flink-go-state-"
 // Open makes a directory for a worker and removes those of workers that are no more.
 func Open(cfg Config) (*Disk, error) {
 	cfg.Memory = max(cfg.Memory, minMemory)
+	cfg.MaxMemory = max(cfg.MaxMemory, cfg.Memory)
 	cfg.Subtasks = max(cfg.Subtasks, 1)
 	if cfg.Files == 0 {
 		cfg.Files = 1000
@@ -86,11 +90,25 @@ func Open(cfg Config) (*Disk, error) {
 	if err != nil {
 		return fail(errors.Join(err, os.RemoveAll(path)))
 	}
-	return &Disk{
+	d := &Disk{
 		cfg: cfg, path: path, lock: lock,
-		cache: pebble.NewCache(cfg.Memory / 2),
+		cache: pebble.NewCache(cfg.MaxMemory / 2),
 		files: pebble.NewFileCache(1, cfg.Files),
-	}, nil
+	}
+	d.Resize(cfg.Memory)
+	return d, nil
+}
+
+// Resize changes the memory of all stores together, when the number of stores changes with it. What each store has for
+// itself stays the same, so only the shared cache grows or shrinks.
+func (d *Disk) Resize(memory int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.release != nil {
+		d.release()
+	}
+	// A cache cannot be resized, but a reservation keeps part of it empty.
+	d.release = d.cache.Reserve(int(max(d.cfg.MaxMemory-max(memory, minMemory), 0) / 2))
 }
 
 // lockName is the file that a living worker holds locked. The kernel gives it free, however the worker ends.

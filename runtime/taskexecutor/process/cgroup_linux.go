@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,8 +16,8 @@ import (
 )
 
 // cgroups makes a memory cgroup for each worker, below the one of this process, where the kernel lets us: version 1,
-// or version 2 when the memory controller is delegated. A nil *cgroups, and a nil *cgroup, do nothing: then GOMEMLIMIT
-// alone holds a worker back.
+// or version 2 when the memory controller is delegated. A nil *cgroups, and a nil *cgroup, do nothing: then the
+// TaskManager watches the memory of workers itself.
 type cgroups struct {
 	dir string // in which groups are made
 	v2  bool
@@ -38,15 +39,52 @@ func findCgroups(log *slog.Logger) *cgroups {
 		return nil
 	}
 	for _, p := range places(string(b), log) {
-		if err := p.try(); err != nil {
-			log.Debug("no cgroups for workers", "dir", p.dir, "cause", err)
+		if err = p.delegate(); err == nil {
+			err = p.try()
+		}
+		if err != nil {
 			continue
 		}
 		log.Debug("workers get memory cgroups", "dir", p.dir)
 		p.removeStale()
 		return &p
 	}
+	log.Info("workers get no cgroups; the TaskManager enforces their memory limits itself", "cause", err)
 	return nil
+}
+
+// delegate enables the memory controller for the groups below this process's own. Version 2 allows that only in a group
+// without processes, so this one first moves into a leaf. It does not move other processes.
+func (p *cgroups) delegate() error {
+	own := &cgroup{p.dir, p.v2, p.log}
+	if !p.v2 || slices.Contains(own.words("cgroup.subtree_control"), "memory") {
+		return nil
+	}
+	pid := strconv.Itoa(os.Getpid())
+	switch {
+	case !slices.Contains(own.words("cgroup.controllers"), "memory"):
+		return fmt.Errorf("%s has no memory controller", p.dir)
+	case !slices.Equal(own.words("cgroup.procs"), []string{pid}):
+		return fmt.Errorf("%s holds other processes", p.dir)
+	}
+	leaf := &cgroup{filepath.Join(p.dir, groupPrefix+pid+"-taskmanager"), p.v2, p.log}
+	if err := os.MkdirAll(leaf.dir, 0o755); err != nil {
+		return err
+	}
+	err := leaf.write("cgroup.procs", pid)
+	if err == nil {
+		err = own.write("cgroup.subtree_control", "+memory")
+	}
+	if err != nil {
+		return errors.Join(err, own.write("cgroup.procs", pid), os.Remove(leaf.dir))
+	}
+	return nil
+}
+
+// words returns the content of a file of the group, nothing if it cannot be read.
+func (g *cgroup) words(file string) []string {
+	b, _ := os.ReadFile(filepath.Join(g.dir, file))
+	return strings.Fields(string(b))
 }
 
 // places reads /proc/self/cgroup: where the memory cgroup of this process is.
@@ -228,17 +266,17 @@ func oomKills() int64 {
 	return 0
 }
 
-// machineMemory returns how much memory this process and its children may have: what the machine has, or what the
-// cgroup of this process is limited to; 0 if that is not known.
-func machineMemory() int64 {
+// MachineMemory returns how much memory this process and its children may use, 0 if unknown. container reports that it
+// is the limit of a cgroup, not the size of the machine.
+func MachineMemory() (total int64, container bool) {
 	var info unix.Sysinfo_t
 	if unix.Sysinfo(&info) != nil {
-		return 0
+		return 0, false
 	}
-	total := int64(uint64(info.Totalram) * uint64(info.Unit)) //nolint:unconvert // Totalram has 32 bits on machines of 32 bits
+	total = int64(uint64(info.Totalram) * uint64(info.Unit)) //nolint:unconvert // Totalram has 32 bits on machines of 32 bits
 	b, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
-		return total
+		return total, container
 	}
 	for _, p := range places(string(b), nil) {
 		file := "memory.limit_in_bytes"
@@ -251,10 +289,10 @@ func machineMemory() int64 {
 			if err != nil {
 				continue
 			}
-			if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && limit > 0 {
-				total = min(total, limit)
+			if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && limit > 0 && limit < total {
+				total, container = limit, true
 			}
 		}
 	}
-	return total
+	return total, container
 }

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -40,24 +39,29 @@ type child struct {
 	sender *worker.Sender
 	broken error // why there is no control socket
 
-	mu      sync.Mutex
-	process *os.Process // set while the process may be signaled
-	stopped bool        // Stop was called
-	jobOver bool        // with it
-	killed  error       // cause of Kill
-	failed  *pb.ErrorInfo
-	ready   bool
-	over    bool
-	reports waiters[*pb.WorkerReport]
-	stacks  waiters[string]
-	asked   int64                              // questions of Inspect so far
-	looking map[int64]chan *pb.WorkerInspected // capacity 1 each, by question: whoever asked may have gone
-	timers  []*time.Timer
+	mu       sync.Mutex
+	process  *os.Process // set while the process may be signaled
+	slots    int
+	limit    int64   // of memory, as it is enforced
+	group    *cgroup // nil: there is none
+	exceeded bool    // it was killed for exceeding limit
+	stopped  bool    // Stop was called
+	jobOver  bool    // with it
+	killed   error   // cause of Kill
+	failed   *pb.ErrorInfo
+	ready    bool
+	over     bool
+	reports  waiters[*pb.WorkerReport]
+	stacks   waiters[string]
+	asked    int64                              // questions of Inspect so far
+	looking  map[int64]chan *pb.WorkerInspected // capacity 1 each, by question: whoever asked may have gone
+	timers   []*time.Timer
 }
 
 func newChild(l *Launcher, spec taskexecutor.WorkerSpec, events taskexecutor.WorkerEvents) *child {
 	// A job that comes back counts its workers anew, while one of those before may still be ending.
 	c := &child{l: l, spec: spec, events: events, name: fmt.Sprintf("worker-%s-%d", spec.Job, l.started.Add(1))}
+	c.slots = spec.Slots
 	c.ctx, c.cancel = context.WithCancel(l.ctx)
 	c.conn, c.theirs, c.broken = controlSocket()
 	w := io.Discard
@@ -190,8 +194,7 @@ func (c *child) exec(job *graph.JobGraph, path, dir string) (*pb.ErrorInfo, erro
 	if err != nil {
 		return nil, err
 	}
-	memory := c.memoryLimit()
-	group := c.l.cgroups.make(c.name, memory)
+	group := c.l.cgroups.make(c.name, c.memoryLimit(c.spec.Slots))
 	defer group.remove()
 
 	cmd := exec.Command(path, job.Program.Args...) //nolint:noctx // a worker is asked to end before it is killed
@@ -213,11 +216,16 @@ func (c *child) exec(job *graph.JobGraph, path, dir string) (*pb.ErrorInfo, erro
 	}
 	start, kills := time.Now(), oomKills()
 	exited, err := c.l.spawn(cmd, group)
+	if errors.Is(err, syscall.EACCES) {
+		return nil, fmt.Errorf("running the program: %w (is that file system mounted noexec? Set process.working-dir "+
+			"to another one)", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("running the program: %w", err)
 	}
 	c.mu.Lock()
-	c.process = cmd.Process
+	c.process, c.group = cmd.Process, group
+	c.enforce()
 	switch { // what came while it was being forked
 	case c.killed != nil:
 		killGroup(cmd.Process.Pid)
@@ -225,7 +233,9 @@ func (c *child) exec(job *graph.JobGraph, path, dir string) (*pb.ErrorInfo, erro
 		c.endInOrder()
 	}
 	c.mu.Unlock()
-	limitProcess(cmd.Process.Pid, group, memory, c.l.log)
+	if err := prepareProcess(cmd.Process.Pid); err != nil {
+		c.l.log.Debug("preparing a worker", "job", c.spec.Job, "cause", err)
+	}
 	group.add(cmd.Process.Pid)
 	c.l.log.Info("worker started", "job", c.spec.Job, "worker", c.spec.Number, "pid", cmd.Process.Pid,
 		"output", out.path, "took", time.Since(start))
@@ -246,12 +256,12 @@ func (c *child) exec(job *graph.JobGraph, path, dir string) (*pb.ErrorInfo, erro
 
 	// The process group is killed while the dead process still holds its number: what it left behind goes with it,
 	// and nobody else is hit.
-	<-exited
+	c.watchMemory(exited)
 	c.mu.Lock()
 	killGroup(cmd.Process.Pid)
 	c.process = nil
 	c.mu.Unlock()
-	waitErr := cmd.Wait()
+	waitErr := c.l.orphans.wait(cmd, c.marker())
 	if _, ok := errors.AsType[*exec.ExitError](waitErr); waitErr != nil && !ok {
 		c.l.log.Warn("waiting for a worker", "job", c.spec.Job, "cause", waitErr)
 	}
@@ -267,14 +277,14 @@ func (c *child) exec(job *graph.JobGraph, path, dir string) (*pb.ErrorInfo, erro
 	reading.Wait()
 	streams.Wait()
 	c.mu.Lock()
-	ready := c.ready
+	ready, memory, exceeded := c.ready, c.limit, c.exceeded
 	c.mu.Unlock()
 	return exitCause(c.spec.Job, exit{
 		state:   cmd.ProcessState,
 		stderr:  errs.tail(byRuntime(cmd.ProcessState)),
 		ready:   ready,
 		limit:   memory,
-		over:    group.oomKilled(),
+		over:    exceeded || group.oomKilled(),
 		machine: oomKills() != kills,
 	}), nil
 }
@@ -315,39 +325,17 @@ func (c *child) environment(job *graph.JobGraph, dir string) ([]string, error) {
 		"FLINKGO_SETTINGS="+string(settings),
 		"TMPDIR="+dir,
 		worker.LocalDirEnv+"="+c.l.localDir(c.spec.Job),
-		"GOMAXPROCS="+strconv.Itoa(c.processors()),
+		"GOMAXPROCS="+strconv.Itoa(c.processors(c.spec.Slots)),
+		c.marker(),
 	)
-	if limit := c.memoryLimit(); limit > 0 {
-		// The rest is for what the Go runtime does not count: stacks of threads, binary, kernel buffers.
-		env = append(env, "GOMEMLIMIT="+strconv.FormatInt(limit-limit/10, 10))
+	if limit := c.memoryLimit(c.spec.Slots); limit > 0 {
+		env = append(env, "GOMEMLIMIT="+strconv.FormatInt(softLimit(limit), 10))
 	}
 	return env, nil
 }
 
-// processors is a worker's share of the machine: by the CPU of its slots if they say so, else by their number. Two at
-// least, so that the garbage collector and the network do not wait for a busy task.
-func (c *child) processors() int {
-	want := c.spec.Slots
-	if milli := c.spec.Profile.CPUMilli; milli > 0 {
-		want = int((milli*int64(c.spec.Slots) + 999) / 1000)
-	} else if total := c.l.cfg.SlotsTotal; total > 0 {
-		want = max(want, (runtime.NumCPU()*c.spec.Slots+total-1)/total)
-	}
-	return min(max(want, 2), runtime.NumCPU())
-}
-
-// memoryLimit is a worker's share of the memory. Without a configured one a worker may have most of what the machine
-// has: enough is left for the TaskManager to say what happened.
-func (c *child) memoryLimit() int64 {
-	per := c.l.cfg.MemoryPerSlot
-	if per == 0 {
-		per = c.spec.Profile.MemoryBytes
-	}
-	if per == 0 {
-		return c.l.machine / 10 * 9
-	}
-	return per * int64(c.spec.Slots)
-}
+// marker is the environment variable by which the descendants of the worker are recognized.
+func (c *child) marker() string { return "FLINKGO_WORKER=" + c.name }
 
 // read takes the frames of the worker until its socket closes.
 func (c *child) read() {

@@ -5,6 +5,7 @@ package process
 import (
 	"errors"
 	"log/slog"
+	"os/exec"
 	"syscall"
 )
 
@@ -31,9 +32,24 @@ func socketPair() ([2]int, error) {
 	return fds, err
 }
 
-func limitProcess(int, *cgroup, int64, *slog.Logger) {}
+func prepareProcess(int) error { return nil }
 
-func machineMemory() int64 { return 0 }
+func limitMemory(int, *cgroup, int64, int64) error { return nil }
+
+func memoryOf(int) (resident, mapped int64) { return 0, 0 }
+
+// MachineMemory is not known on this system.
+func MachineMemory() (total int64, container bool) { return 0, false }
+
+type orphans struct{}
+
+func adoptOrphans() (*orphans, error) { return &orphans{}, nil }
+
+func (*orphans) close() {}
+
+func (*orphans) start(cmd *exec.Cmd) error { return cmd.Start() }
+
+func (*orphans) wait(cmd *exec.Cmd, _ string) error { return cmd.Wait() }
 
 func oomKills() int64 { return 0 }
 

@@ -37,6 +37,9 @@ type Config struct {
 	// Sandbox is worker.sandbox: "auto" (also "") confines workers where the system can, "on" refuses to be without,
 	// "off" does not confine them.
 	Sandbox string
+	// AdoptOrphans makes this process the parent of whatever workers leave behind, so that it can reap and kill it. The
+	// process must then start no other children.
+	AdoptOrphans bool
 	// StopGrace is how long a worker may take to end in good order (5 s), TermGrace how long after SIGTERM (1 s).
 	StopGrace, TermGrace time.Duration
 	// Unresponsive is how long a worker may leave a question open before it counts as dead; 60 s.
@@ -54,7 +57,8 @@ type Launcher struct {
 	cancel  context.CancelFunc
 	outputs *outputs
 	cgroups *cgroups
-	machine int64 // bytes of memory that there are
+	orphans *orphans
+	budget  int64 // see MemoryBudget
 
 	confinement confinement
 	started     atomic.Int64 // workers so far
@@ -101,6 +105,14 @@ func New(cfg Config) (*Launcher, error) {
 		cfg.Log.Warn("workers are not fully confined: a program can signal this process and other jobs", "cause", err)
 		confine.signals = false
 	}
+	var adopted *orphans
+	if cfg.AdoptOrphans {
+		var err error
+		if adopted, err = adoptOrphans(); err != nil {
+			cfg.Log.Warn("daemons that jobs start may outlive their workers", "cause", err)
+		}
+	}
+	budget, _ := MemoryBudget()
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Launcher{
 		cfg:     cfg,
@@ -109,7 +121,8 @@ func New(cfg Config) (*Launcher, error) {
 		cancel:  cancel,
 		outputs: &outputs{dir: cfg.LogDir, limit: cfg.LogLimit, log: cfg.Log},
 		cgroups: findCgroups(cfg.Log),
-		machine: machineMemory(),
+		orphans: adopted,
+		budget:  budget,
 
 		confinement: confine,
 	}, nil
@@ -157,9 +170,13 @@ func (l *Launcher) JobGone(job core.JobID) {
 // Close kills the workers that are left and waits for their end.
 func (l *Launcher) Close() error {
 	l.mu.Lock()
+	again := l.closed
 	l.closed = true
 	l.mu.Unlock()
 	l.cancel()
 	l.children.Wait()
+	if !again {
+		l.orphans.close()
+	}
 	return nil
 }

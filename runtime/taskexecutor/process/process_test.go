@@ -150,6 +150,10 @@ func misbehave(what string, args []string, l net.Listener, send func(*pb.FromWor
 			keep = append(keep, b)
 			runtime.KeepAlive(keep)
 		}
+	case "hold":
+		size, _ := strconv.Atoi(args[1])
+		held = bytes.Repeat([]byte{1}, size)
+		send(state("RUNNING"))
 	case "child", "daemon":
 		cmd := exec.Command("/bin/sleep", "1000")
 		// A daemon leaves the session and process group of the worker.
@@ -197,6 +201,9 @@ func misbehave(what string, args []string, l net.Listener, send func(*pb.FromWor
 		send(state("RUNNING"))
 	}
 }
+
+// held keeps memory of a worker alive.
+var held []byte //nolint:unused // only written
 
 func state(s string) *pb.FromWorker {
 	return &pb.FromWorker{Message: &pb.FromWorker_State{State: &pb.TaskState{State: s}}}

@@ -19,7 +19,7 @@ func (l *Launcher) spawn(cmd *exec.Cmd, group *cgroup) (exited <-chan struct{}, 
 			err := prepareThread(l.confinement)
 			if err == nil {
 				leave := group.enter()
-				err = cmd.Start()
+				err = l.orphans.start(cmd)
 				leave()
 			}
 			started <- err

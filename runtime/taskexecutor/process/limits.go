@@ -1,0 +1,106 @@
+package process
+
+import (
+	"runtime"
+	"time"
+
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/taskexecutor"
+)
+
+// MemoryBudget is the memory that all workers may use together: that of the machine or container, less a reserve for
+// the TaskManager. It is 0 if unknown. container reports that a cgroup limit is what bounds it.
+func MemoryBudget() (budget int64, container bool) {
+	total, container := MachineMemory()
+	return workersPart(total), container
+}
+
+func workersPart(total int64) int64 { return total - min(max(total/10, 128<<20), total/3) }
+
+// processors is a worker's share of the CPUs that the TaskManager may use, by the CPU of its slots or else their number.
+// It is two at least, so that the garbage collector and the network do not wait for a busy task.
+func (c *child) processors(slots int) int {
+	available := runtime.GOMAXPROCS(0) // follows the container's CPU quota
+	want := slots
+	if milli := c.spec.Profile.CPUMilli; milli > 0 {
+		want = int((milli*int64(slots) + 999) / 1000)
+	} else if total := c.l.cfg.SlotsTotal; total > 0 {
+		want = max(want, (available*slots+total-1)/total)
+	}
+	return min(max(want, 2), available)
+}
+
+// memoryLimit is a worker's share of the memory. Without a configured size it may use the whole budget.
+func (c *child) memoryLimit(slots int) int64 {
+	per := c.l.cfg.MemoryPerSlot
+	if per == 0 {
+		per = c.spec.Profile.MemoryBytes
+	}
+	if share := per * int64(slots); share > 0 && (c.l.budget == 0 || share < c.l.budget) {
+		return share
+	}
+	return c.l.budget
+}
+
+// softLimit is GOMEMLIMIT. The rest is for what the Go runtime does not count: thread stacks, binary, kernel buffers.
+func softLimit(limit int64) int64 { return limit - limit/10 }
+
+var _ taskexecutor.Resizable = (*child)(nil)
+
+// Resize implements taskexecutor.Resizable.
+func (c *child) Resize(slots int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.slots = slots
+	c.enforce()
+	// Workers of the first release exit on a frame of an unknown kind, so the limits ride on an empty cancellation.
+	c.sender.Send(&pb.ToWorker{
+		Message: &pb.ToWorker_Cancel{Cancel: &pb.CancelTasksRequest{}},
+		Limits: &pb.WorkerLimits{
+			Slots: int32(slots), MemoryBytes: softLimit(c.memoryLimit(slots)), Processors: int32(c.processors(slots)),
+		},
+	})
+}
+
+// Bounds of the pause between two looks at a worker's memory, and the allocation rate that the pause allows for.
+const (
+	minWatchPause  = 10 * time.Millisecond
+	maxWatchPause  = time.Second
+	bytesPerMicros = 2 << 10
+)
+
+// enforce brings the hard memory limit in line with the slots, and kills a worker that exceeds it where no cgroup does.
+// A limit rises at once, but falls only when the worker has released the memory. enforce returns how soon to look
+// again. c.mu is held.
+func (c *child) enforce() time.Duration {
+	want := c.memoryLimit(c.slots)
+	if c.process == nil || want <= 0 || want == c.limit && c.group != nil {
+		return maxWatchPause
+	}
+	resident, mapped := memoryOf(c.process.Pid)
+	if want > c.limit || want < c.limit && resident < softLimit(want) {
+		if err := limitMemory(c.process.Pid, c.group, want, mapped); err != nil {
+			c.l.log.Warn("limiting the memory of a worker", "job", c.spec.Job, "cause", err)
+		}
+		c.limit = want
+	}
+	if c.group == nil && resident > c.limit {
+		c.exceeded = true
+		killGroup(c.process.Pid)
+	}
+	return min(max(time.Duration((c.limit-resident)/bytesPerMicros)*time.Microsecond, minWatchPause), maxWatchPause)
+}
+
+// watchMemory enforces the limit until the process has exited.
+func (c *child) watchMemory(exited <-chan struct{}) {
+	for {
+		c.mu.Lock()
+		pause := c.enforce()
+		c.mu.Unlock()
+		select {
+		case <-exited:
+			return
+		case <-time.After(pause):
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package process
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// prepareProcess disables the core file of a new worker, and makes it the kernel's first choice when memory runs out.
+func prepareProcess(pid int) error {
+	if err := unix.Prlimit(pid, unix.RLIMIT_CORE, &unix.Rlimit{}, nil); err != nil {
+		return err
+	}
+	return os.WriteFile("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", []byte("1000"), 0)
+}
+
+// mappedSlack is the least by which RLIMIT_DATA exceeds a worker's memory: the Go runtime maps more than it uses.
+const mappedSlack = 256 << 20
+
+// limitMemory sets the limit of a worker's cgroup or, without one, RLIMIT_DATA. Only the soft value of that is set, as
+// the hard one cannot be raised again. It stays above what is mapped, since Go never unmaps its heap.
+func limitMemory(pid int, group *cgroup, memory, mapped int64) error {
+	if group != nil {
+		return group.limit(memory)
+	}
+	var limit unix.Rlimit
+	if err := unix.Prlimit(pid, unix.RLIMIT_DATA, nil, &limit); err != nil {
+		return err
+	}
+	limit.Cur = min(uint64(max(memory+max(memory/4, mappedSlack), mapped+mappedSlack/2)), limit.Max)
+	return unix.Prlimit(pid, unix.RLIMIT_DATA, &limit, nil)
+}
+
+// memoryOf returns a process's resident memory that no file backs, and its writable mappings; 0 if unknown.
+func memoryOf(pid int) (resident, mapped int64) {
+	b, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/statm")
+	var ignored, shared int64
+	if err == nil {
+		_, err = fmt.Sscan(string(b), &ignored, &resident, &shared, &ignored, &ignored, &mapped)
+	}
+	if err != nil {
+		return 0, 0
+	}
+	page := int64(os.Getpagesize())
+	return (resident - shared) * page, mapped * page
+}
