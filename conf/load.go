@@ -140,6 +140,9 @@ func resolve(layers []layer, warnings []string, faults []Fault) (*Config, error)
 	if len(faults) == 0 {
 		faults = c.contradictions()
 	}
+	if len(faults) == 0 {
+		faults = c.resolveLocalPaths()
+	}
 	slices.Sort(c.warnings)
 	c.warnings = slices.Compact(c.warnings)
 	if len(faults) > 0 {

@@ -43,6 +43,9 @@ func newCerts(a *app) *cobra.Command {
 			if days < 1 || days > 3650 {
 				return usage("--days %d: expected 1 to 3650", days)
 			}
+			if conf.IsURL(dir) {
+				return usage("--dir %s: expected a local path, not a URL", dir)
+			}
 			c, err := a.config()
 			if err != nil {
 				return err

@@ -100,9 +100,14 @@ var layers = map[string][]string{
 	"internal/operators": {"core", "graph/operator", "graph/snapshot", "internal/drops", "internal/records", "internal/state",
 		"api/stream/state"},
 
-	"formats":     {},
-	"formats/":    {"formats", "formats/"},
-	"connectors/": {"core", "formats", "formats/", "graph/operator", "api/stream", "api/stream/state", "connectors/internal/"},
+	"formats":           {},
+	"formats/":          {"formats", "formats/"},
+	"connectors/":       {"core", "formats", "formats/", "graph/operator", "api/stream", "api/stream/state", "connectors/internal/"},
+	"formats/csv":       {"formats", "internal/csvcodec", "internal/timetext"},
+	"internal/csvcodec": {"internal/timetext"},
+	// Files in buckets and HDFS are reached through the storage that the program has linked for checkpoints.
+	"connectors/file": {"formats/", "api/stream", "api/stream/state", "connectors/internal/", "internal/csvcodec", "internal/drops",
+		"internal/timetext", "runtime/checkpoint/storage"},
 	// Pipelines are a data plane of their own: frames and codecs are those of the other one.
 	"connectors/netty": {"core", "graph/codec", "graph/operator", "api/stream", "api/stream/state", "internal/certs", "internal/frame", "internal/rawio"},
 	// Another store for topics, with its library.

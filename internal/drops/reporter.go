@@ -112,7 +112,14 @@ func (t *tally) warningDue(now time.Time) bool {
 	return true
 }
 
-// WarningsOnly returns a handler that passes the warnings of Reporters to h and discards everything else.
+type noticeKey struct{}
+
+// Notice logs a warning about a job's data that the user must see even where logging is off, as in embedded mode.
+func Notice(log *slog.Logger, message string, args ...any) {
+	log.WarnContext(context.WithValue(context.Background(), noticeKey{}, true), message, args...)
+}
+
+// WarningsOnly returns a handler that passes the warnings of Reporters and Notice to h and discards everything else.
 func WarningsOnly(h slog.Handler) slog.Handler { return warningFilter{h} }
 
 type warningFilter struct{ next slog.Handler }
@@ -122,7 +129,7 @@ func (warningFilter) Enabled(_ context.Context, level slog.Level) bool {
 }
 
 func (f warningFilter) Handle(ctx context.Context, r slog.Record) error {
-	if r.Message != warning {
+	if r.Message != warning && ctx.Value(noticeKey{}) == nil {
 		return nil
 	}
 	return f.next.Handle(ctx, r)

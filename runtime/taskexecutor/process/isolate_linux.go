@@ -1,6 +1,7 @@
 package process
 
 import (
+	"fmt"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -14,17 +15,18 @@ import (
 //
 // A worker has the user of its TaskManager, so this is against accidents and not against malice: a program that wants
 // to do harm can still reach the one thread that started it, which is confined as it is, and files.
-func prepareThread(c confinement) error {
+func prepareThread(c confinement) (env []string, err error) {
 	if err := unix.Unshare(unix.CLONE_FS); err == nil { // where the kernel refuses, workers have our umask
-		unix.Umask(0o077)
+		// File sinks give their output the modes that the TaskManager's own umask allows.
+		env = append(env, fmt.Sprintf("FLINKGO_UMASK=%03o", unix.Umask(0o077)))
 	}
 	if !c.privileges {
-		return nil
+		return env, nil
 	}
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil || !c.signals {
-		return err
+		return env, err
 	}
-	return landlock.ScopeThread()
+	return env, landlock.ScopeThread()
 }
 
 // sysProcAttr puts the child into a session and process group of its own and lets it die with the forking thread.

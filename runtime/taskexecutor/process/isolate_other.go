@@ -12,11 +12,11 @@ import (
 // The isolation of workers is for Linux. Elsewhere they are child processes in their own session, which end when
 // their control socket closes.
 
-func prepareThread(c confinement) error {
+func prepareThread(c confinement) (env []string, err error) {
 	if c.signals {
-		return errors.New("processes cannot be confined on this system")
+		return nil, errors.New("processes cannot be confined on this system")
 	}
-	return nil
+	return nil, nil
 }
 
 func sysProcAttr(*cgroup) *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }

@@ -16,7 +16,8 @@ func (l *Launcher) spawn(cmd *exec.Cmd, group *cgroup) (exited <-chan struct{}, 
 	go func() { // ends with the process, which its owner waits for
 		defer close(done)
 		landlock.Thread(func() {
-			err := prepareThread(l.confinement)
+			env, err := prepareThread(l.confinement)
+			cmd.Env = append(cmd.Env, env...)
 			if err == nil {
 				leave := group.enter()
 				err = l.orphans.start(cmd)
@@ -39,6 +40,6 @@ type confinement struct {
 
 // tryConfine finds out whether workers can be confined here.
 func tryConfine(c confinement) (err error) {
-	landlock.Thread(func() { err = prepareThread(c) })
+	landlock.Thread(func() { _, err = prepareThread(c) })
 	return err
 }

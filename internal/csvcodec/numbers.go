@@ -1,0 +1,141 @@
+package csvcodec
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"strconv"
+	"strings"
+)
+
+func numberCells(t reflect.Type, decimalComma bool) (cells cellType, ok bool) {
+	switch t.Kind() {
+	case reflect.Int:
+		cells = signedCells[int](t.Bits(), decimalComma)
+	case reflect.Int8:
+		cells = signedCells[int8](t.Bits(), decimalComma)
+	case reflect.Int16:
+		cells = signedCells[int16](t.Bits(), decimalComma)
+	case reflect.Int32:
+		cells = signedCells[int32](t.Bits(), decimalComma)
+	case reflect.Int64:
+		cells = signedCells[int64](t.Bits(), decimalComma)
+	case reflect.Uint:
+		cells = unsignedCells[uint](t.Bits(), decimalComma)
+	case reflect.Uint8:
+		cells = unsignedCells[uint8](t.Bits(), decimalComma)
+	case reflect.Uint16:
+		cells = unsignedCells[uint16](t.Bits(), decimalComma)
+	case reflect.Uint32:
+		cells = unsignedCells[uint32](t.Bits(), decimalComma)
+	case reflect.Uint64:
+		cells = unsignedCells[uint64](t.Bits(), decimalComma)
+	case reflect.Float32:
+		cells = floatCells[float32](t.Bits(), decimalComma)
+	case reflect.Float64:
+		cells = floatCells[float64](t.Bits(), decimalComma)
+	}
+	return cells, cells.parse != nil
+}
+
+func signedCells[V int | int8 | int16 | int32 | int64](bits int, decimalComma bool) cellType {
+	return cellsOf(func(text string) (V, error) {
+		n, err := strconv.ParseInt(text, 10, bits)
+		if err != nil {
+			if text, err = plainInteger(text, decimalComma); err == nil {
+				n, err = strconv.ParseInt(text, 10, bits)
+			}
+		}
+		return V(n), err
+	}, func(dst []byte, n V) ([]byte, error) { return strconv.AppendInt(dst, int64(n), 10), nil })
+}
+
+func unsignedCells[V uint | uint8 | uint16 | uint32 | uint64](bits int, decimalComma bool) cellType {
+	return cellsOf(func(text string) (V, error) {
+		n, err := strconv.ParseUint(text, 10, bits)
+		if err != nil {
+			if text, err = plainInteger(text, decimalComma); err == nil {
+				n, err = strconv.ParseUint(strings.TrimPrefix(text, "+"), 10, bits)
+			}
+		}
+		return V(n), err
+	}, func(dst []byte, n V) ([]byte, error) { return strconv.AppendUint(dst, uint64(n), 10), nil })
+}
+
+func floatCells[V float32 | float64](bits int, decimalComma bool) cellType {
+	return cellsOf(func(text string) (V, error) {
+		if !decimalComma {
+			if x, err := strconv.ParseFloat(text, bits); err == nil {
+				return V(x), nil
+			}
+		}
+		text, err := plainNumber(text, decimalComma)
+		if err != nil {
+			return 0, err
+		}
+		x, err := strconv.ParseFloat(text, bits)
+		return V(x), err
+	}, func(dst []byte, x V) ([]byte, error) {
+		start := len(dst)
+		dst = strconv.AppendFloat(dst, float64(x), 'g', -1, bits)
+		if point := bytes.IndexByte(dst[start:], '.'); decimalComma && point >= 0 {
+			dst[start+point] = ','
+		}
+		return dst, nil
+	})
+}
+
+var (
+	errComma = errors.New("if the comma is a decimal separator set DecimalComma, else remove the thousands separators")
+	errPoint = errors.New("with DecimalComma a point can only separate thousands")
+)
+
+var typography = strings.NewReplacer("\u2212", "-", "\u00a0", " ", "\u202f", " ", "\u2009", " ", "\u2019", "'")
+
+// plainNumber removes padding and thousands separators, and makes the decimal separator a point.
+func plainNumber(text string, decimalComma bool) (string, error) {
+	decimal, thousands, mixedUp := ".", ",", errComma
+	if decimalComma {
+		decimal, thousands, mixedUp = ",", ".", errPoint
+	}
+	whole, fraction, hasFraction := strings.Cut(typography.Replace(strings.TrimSpace(text)), decimal)
+	if !decimalComma && !hasFraction && strings.Count(whole, ",") == 1 {
+		return "", errComma // 1,234 has two readings
+	}
+	for _, separator := range []string{thousands, " ", "'"} {
+		if isGrouped(whole, separator) {
+			whole = strings.ReplaceAll(whole, separator, "")
+			break
+		}
+	}
+	switch {
+	case strings.Contains(whole, thousands) || strings.Contains(fraction, thousands):
+		return "", mixedUp
+	case hasFraction:
+		return whole + "." + fraction, nil
+	}
+	return whole, nil
+}
+
+// isGrouped tells whether a separator divides a whole number into thousands.
+func isGrouped(number, separator string) bool {
+	first, rest, found := strings.Cut(strings.TrimLeft(number, "+-"), separator)
+	if !found || first == "" || len(first) > 3 || first[0] == '0' {
+		return false
+	}
+	for group := range strings.SplitSeq(rest, separator) {
+		if len(group) != 3 {
+			return false
+		}
+	}
+	return true
+}
+
+// plainInteger is plainNumber without a fraction of zeros, as data frames write it. 1.000 may be a thousand.
+func plainInteger(text string, decimalComma bool) (string, error) {
+	text, err := plainNumber(text, decimalComma)
+	if whole, fraction, _ := strings.Cut(text, "."); len(fraction) != 3 && strings.Trim(fraction, "0") == "" {
+		text = whole
+	}
+	return text, err
+}

@@ -1,0 +1,95 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+
+	"gocloud.dev/blob"
+
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
+)
+
+var _ storage.DataStore = (*store)(nil)
+
+// Stat implements storage.DataStore. A folder exists if any key begins with its name and a slash.
+func (s *store) Stat(ctx context.Context, name string) (storage.FileInfo, error) {
+	info := storage.FileInfo{Entry: storage.Entry{Name: path.Base(name)}}
+	var objectErr error
+	if name != "." {
+		objectErr = withRetries(ctx, func() error {
+			a, err := s.bucket.Attributes(ctx, s.key(name))
+			if err == nil {
+				info.Size, info.Modified = a.Size, a.ModTime
+			}
+			return err
+		})
+		// An empty object may stand for a folder. A policy limited to "name/*" denies access to "name" itself.
+		maybeFolder := objectErr == nil && info.Size == 0 ||
+			errors.Is(objectErr, fs.ErrNotExist) || errors.Is(objectErr, fs.ErrPermission)
+		if !maybeFolder {
+			return info, objectErr
+		}
+	}
+	err := withRetries(ctx, func() error {
+		below, _, err := s.bucket.ListPage(ctx, blob.FirstPageToken, 1, &blob.ListOptions{Prefix: s.keysBelow(name)})
+		info.Dir = len(below) > 0 || name == "."
+		return err
+	})
+	if err != nil || info.Dir {
+		return info, err
+	}
+	return info, objectErr
+}
+
+func (s *store) keysBelow(dir string) string {
+	if key := s.key(dir); key != "." {
+		return key + "/"
+	}
+	return ""
+}
+
+// ReadDir implements storage.DataStore.
+func (s *store) ReadDir(ctx context.Context, dir, prefix string) (found []storage.FileInfo, err error) {
+	below := s.keysBelow(dir)
+	err = withRetries(ctx, func() error {
+		found = found[:0]
+		list := s.bucket.List(&blob.ListOptions{Prefix: below + prefix, Delimiter: "/"})
+		for len(found) <= maxEntries {
+			o, err := list.Next(ctx)
+			if err == io.EOF { //nolint:errorlint // a wrapped one is a broken connection, not the end of the listing
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+			if name := strings.TrimSuffix(strings.TrimPrefix(o.Key, below), "/"); name != "" {
+				entry := storage.Entry{Name: name, Dir: o.IsDir, Size: o.Size}
+				found = append(found, storage.FileInfo{Entry: entry, Modified: o.ModTime})
+			}
+		}
+		return nil
+	})
+	if len(found) > maxEntries {
+		return nil, fmt.Errorf("more than %d entries", maxEntries)
+	}
+	return found, err
+}
+
+// MkdirAll implements storage.DataStore.
+func (*store) MkdirAll(context.Context, string) error { return nil }
+
+// Publish implements storage.DataStore by a copy within the server, which S3 limits to 5 GiB.
+func (s *store) Publish(ctx context.Context, from, to string) error {
+	if err := withRetries(ctx, func() error { return s.bucket.Copy(ctx, s.key(to), s.key(from), nil) }); err != nil {
+		return err
+	}
+	if err := s.Delete(ctx, from); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
