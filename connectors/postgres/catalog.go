@@ -1,0 +1,114 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// table is what the catalog says about a table or view.
+type table struct {
+	oid      uint32
+	name     string // qualified and quoted
+	kind     string // pg_class.relkind
+	parent   bool   // other tables inherit from it or are its partitions
+	identity string // pg_class.relreplident
+
+	all    []column
+	mapped []column // one per field of the record
+	// key is the primary key, or else a unique index without NULLs. It is empty if there is none.
+	key           []column
+	keyIsIdentity bool // the WAL has the old key of each update and delete
+}
+
+type column struct {
+	Name      string
+	Type      uint32
+	Generated bool
+	Toastable bool // large values are stored out of line
+}
+
+const (
+	tableQuery = `SELECT c.oid, format('%I.%I', n.nspname, c.relname), c.relkind::text, c.relreplident::text,
+			EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid)
+		FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)`
+	columnsQuery = `SELECT attname, coalesce(nullif(typbasetype, 0), atttypid), attgenerated <> '',
+			attstorage <> 'p' AND reltoastrelid <> 0
+		FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_class c ON c.oid = attrelid
+		WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum`
+	keyQuery = `SELECT array_agg(attname::text ORDER BY k.n), indisprimary AND $2 = 'd' OR indisreplident OR $2 = 'f'
+		FROM pg_index, unnest(indkey::int2[]) WITH ORDINALITY k(number, n), pg_attribute
+		WHERE indrelid = $1 AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL
+			AND k.n <= indnkeyatts AND attrelid = indrelid AND attnum = k.number
+		GROUP BY indexrelid, indisprimary, indisreplident HAVING bool_and(attnotnull)
+		ORDER BY indisprimary DESC, indisreplident DESC, indexrelid LIMIT 1`
+)
+
+// describe looks up the table of c and finds the column of each field.
+func describe(ctx context.Context, conn *pgx.Conn, c *config) (*table, error) {
+	t := new(table)
+	err := conn.QueryRow(ctx, tableQuery, c.table).Scan(&t.oid, &t.name, &t.kind, &t.identity, &t.parent)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, refusal(`the table does not exist: check the database and schema, and quote upper-case names`)
+	}
+	if err == nil {
+		rows, _ := conn.Query(ctx, columnsQuery, t.oid)
+		t.all, err = pgx.CollectRows(rows, pgx.RowToStructByPos[column])
+	}
+	var key []string
+	if err == nil && (!t.parent || t.kind == "p") { // with inheritance, an index does not cover the children
+		err = conn.QueryRow(ctx, keyQuery, t.oid, t.identity).Scan(&key, &t.keyIsIdentity)
+	}
+	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
+		return nil, fmt.Errorf("read the catalog: %w", err)
+	}
+	if t.key, err = t.named(key); err != nil {
+		return nil, err
+	}
+	for _, f := range c.fields {
+		found := slices.DeleteFunc(slices.Clone(t.all), func(c column) bool { return !f.matches(c.Name) })
+		if len(found) != 1 || slices.Contains(t.mapped, found[0]) {
+			return nil, refusal(`field %s needs exactly one column among %s: tag it with db:"NAME" or db:"-"`,
+				f.name, list(t.all))
+		}
+		t.mapped = append(t.mapped, found[0])
+	}
+	return t, nil
+}
+
+func (t *table) named(names []string) (columns []column, err error) {
+	for _, name := range names {
+		i := slices.IndexFunc(t.all, func(c column) bool { return c.Name == name })
+		if i < 0 {
+			return nil, refusal("there is no column %q among %s", name, list(t.all))
+		}
+		columns = append(columns, t.all[i])
+	}
+	return columns, nil
+}
+
+// read are the columns that sources fetch: those of the fields, followed by the key.
+func (t *table) read() []column { return slices.Concat(t.mapped, t.key) }
+
+func (c column) quoted() string { return pgx.Identifier{c.Name}.Sanitize() }
+
+// list returns the quoted names of columns, separated by commas.
+func list(columns []column) string {
+	names := make([]string, len(columns))
+	for i, c := range columns {
+		names[i] = c.quoted()
+	}
+	return strings.Join(names, ", ")
+}
+
+// failed names the table in an error that leaves the package.
+func (c *config) failed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("PostgreSQL table %s: %w", c.table, classify(err))
+}

@@ -1,0 +1,134 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/flink-go/flink-go/api/stream"
+)
+
+const (
+	connectTimeout = 30 * time.Second
+	closeTimeout   = 5 * time.Second
+)
+
+// sessionSettings fix the text form of values, whatever the server's defaults. They also allow for backpressure, and
+// make the server end the sessions of a lost machine within half a minute.
+const sessionSettings = `SET client_encoding = 'UTF8'; SET DateStyle = 'ISO, YMD'; SET IntervalStyle = 'postgres';
+	SET TimeZone = 'UTC'; SET extra_float_digits = 3; SET bytea_output = 'hex'; SET standard_conforming_strings = on;
+	SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0;
+	SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3`
+
+// SQLSTATE codes.
+const (
+	deadlockDetected = "40P01"
+	objectInUse      = "55006"
+	undefinedObject  = "42704"
+)
+
+// connect opens a session. application is its name in pg_stat_activity.
+func connect(ctx context.Context, dsn, application string) (*pgx.Conn, error) {
+	return dial(ctx, dsn, map[string]string{"application_name": application})
+}
+
+// connectReplication opens a session that accepts replication commands.
+func connectReplication(ctx context.Context, dsn, application string) (*pgx.Conn, error) {
+	return dial(ctx, dsn, map[string]string{"application_name": application, "replication": "database"})
+}
+
+func dial(ctx context.Context, dsn string, params map[string]string) (*pgx.Conn, error) {
+	config, err := pgx.ParseConfig(dsn)
+	if err != nil {
+		// The parser's message may quote the password.
+		if file, ok := errors.AsType[*fs.PathError](err); ok {
+			return nil, fmt.Errorf("file of the PostgreSQL connection string: %w", file)
+		}
+		return nil, stream.Permanent(errors.New("the PostgreSQL connection string is invalid: " +
+			`write it as "host=HOST user=USER dbname=DATABASE" or "postgres://USER@HOST/DATABASE"`))
+	}
+	for name, value := range params {
+		config.RuntimeParams[name] = value
+	}
+	if config.ConnectTimeout == 0 {
+		config.ConnectTimeout = connectTimeout
+	}
+	conn, err := pgx.ConnectConfig(ctx, config)
+	if err != nil {
+		return nil, classify(err)
+	}
+	if _, err := conn.PgConn().Exec(ctx, sessionSettings).ReadAll(); err != nil {
+		closeConn(ctx, conn)
+		return nil, fmt.Errorf("configure the session: %w", err)
+	}
+	return conn, nil
+}
+
+// closeConn ends a session, also after ctx has ended. The server rolls back an open transaction.
+func closeConn(ctx context.Context, conn *pgx.Conn) {
+	if conn == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+	defer cancel()
+	_ = conn.Close(ctx) // nothing depends on a clean goodbye
+	select {
+	case <-conn.PgConn().CleanupDone():
+	case <-ctx.Done():
+	}
+}
+
+func sqlState(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Code
+	}
+	return ""
+}
+
+// classify adds the server's details to an error, and marks it as permanent if it concerns authentication (class 28),
+// a missing database (3D), or syntax and privileges (42).
+func classify(err error) error {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok || stream.IsPermanent(err) {
+		return err
+	}
+	for _, detail := range []string{e.Detail, e.Hint, e.Where} {
+		if detail != "" && !strings.Contains(err.Error(), fmt.Sprintf("%.500s", detail)) {
+			err = fmt.Errorf("%w; %.500s", err, detail)
+		}
+	}
+	if strings.HasPrefix(e.Code, "28") || strings.HasPrefix(e.Code, "3D") || strings.HasPrefix(e.Code, "42") {
+		return stream.Permanent(err)
+	}
+	return err
+}
+
+// refusal is an error that a restart of the job cannot cure.
+func refusal(format string, args ...any) error { return stream.Permanent(fmt.Errorf(format, args...)) }
+
+// literal quotes a string for the commands that take no parameters.
+func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
+
+// textArgs turns values in text form into query arguments, whose types the server infers.
+func textArgs(values [][]byte) []any {
+	args := make([]any, len(values))
+	for i, v := range values {
+		args[i] = string(v)
+	}
+	return args
+}
+
+// placeholders returns n comma-separated parameters that follow the first `after` ones.
+func placeholders(after, n int) string {
+	all := make([]string, n)
+	for i := range all {
+		all[i] = fmt.Sprintf("$%d", after+i+1)
+	}
+	return strings.Join(all, ", ")
+}

@@ -1,0 +1,15 @@
+// Package postgres reads and writes tables of PostgreSQL 14 and later.
+//
+// [Table] reads a table once and in parallel, and [Changes] captures its changes by logical replication. [Append],
+// [Upsert] and [Mirror] write to a table.
+//
+// A record is a struct. Each exported field belongs to the column named by its `db` tag, or else to the column with the
+// same name apart from case and underscores. `db:"-"` excludes a field. Use pointers for columns that may be NULL.
+// Types convert as in pgx.
+//
+// dsn is a libpq connection string or URL, completed by the PG environment variables and the password file of the
+// process that runs the subtask. It never appears in plans, logs or errors. Table and column names follow SQL's rules
+// for tables (optionally qualified, folded to lower case unless quoted) and are exact for columns.
+//
+// Each reader owns one goroutine that fetches ahead, and ends it in Close. Writers run on the task's goroutine.
+package postgres

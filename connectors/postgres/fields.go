@@ -1,0 +1,175 @@
+package postgres
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/jackc/pgx/v5/pgtype"
+)
+
+// field is a field of the record type that belongs to a column.
+type field struct {
+	name, tag string
+	index     []int
+}
+
+// fieldsOf lists the fields of a struct, with those of embedded structs.
+func fieldsOf(t reflect.Type) (fields []field, err error) {
+	if t.Kind() != reflect.Struct {
+		return nil, fmt.Errorf("records must be structs, not %s", t)
+	}
+	for f := range t.Fields() {
+		tag, _, _ := strings.Cut(f.Tag.Get("db"), ",")
+		switch {
+		case tag == "-":
+		case f.Anonymous && tag == "":
+			inner, err := fieldsOf(f.Type)
+			if err != nil {
+				return nil, fmt.Errorf("embedded field %s needs a db tag: %w", f.Name, err)
+			}
+			for _, in := range inner {
+				fields = append(fields, field{in.name, in.tag, slices.Concat(f.Index, in.index)})
+			}
+		case f.IsExported():
+			fields = append(fields, field{f.Name, tag, f.Index})
+		}
+	}
+	if len(fields) == 0 {
+		return nil, fmt.Errorf("%s has no exported fields", t)
+	}
+	return fields, nil
+}
+
+func (f field) matches(column string) bool {
+	if f.tag != "" {
+		return f.tag == column
+	}
+	return strings.EqualFold(strings.ReplaceAll(f.name, "_", ""), strings.ReplaceAll(column, "_", ""))
+}
+
+// Values travel in text form: logical replication sends that, and the server parses it for any type.
+func newTypeMap() *pgtype.Map {
+	m := pgtype.NewMap()
+	instant := &pgtype.Type{
+		Name: "timestamptz", OID: pgtype.TimestamptzOID, Codec: &pgtype.TimestamptzCodec{ScanLocation: time.UTC},
+	}
+	m.RegisterType(instant)
+	m.RegisterType(&pgtype.Type{
+		Name: "_timestamptz", OID: pgtype.TimestamptzArrayOID, Codec: &pgtype.ArrayCodec{ElementType: instant},
+	})
+	return m
+}
+
+// decoder fills records from values in text form.
+type decoder struct {
+	fields []field
+	types  *pgtype.Map
+	plans  []scanPlan
+}
+
+type scanPlan struct {
+	pgtype.ScanPlan
+	oid uint32
+}
+
+func newDecoder(fields []field) *decoder {
+	return &decoder{fields, newTypeMap(), make([]scanPlan, len(fields))}
+}
+
+// decode sets the fields of a zero record. With skipNulls it leaves those whose value is NULL.
+func (d *decoder) decode(record reflect.Value, columns []column, values [][]byte, skipNulls bool) error {
+	for i, f := range d.fields {
+		if skipNulls && values[i] == nil {
+			continue
+		}
+		target, plan := record.FieldByIndex(f.index).Addr().Interface(), &d.plans[i]
+		if oid := columns[i].Type; plan.oid != oid {
+			*plan = scanPlan{d.types.PlanScan(oid, pgtype.TextFormatCode, target), oid}
+		}
+		if err := plan.Scan(values[i], target); err != nil {
+			if values[i] == nil {
+				return fmt.Errorf("column %s is NULL: make field %s a pointer", columns[i].quoted(), f.name)
+			}
+			return fmt.Errorf("column %s, field %s: %w", columns[i].quoted(), f.name, err)
+		}
+	}
+	return nil
+}
+
+// encoder produces the text form of the fields that a sink writes.
+type encoder struct {
+	fields  []field
+	columns []column
+	types   *pgtype.Map
+	plain   []bool // the field's type has no methods, so its kind alone decides how it is written
+}
+
+// newEncoder leaves out generated columns, which cannot be written.
+func newEncoder(record reflect.Type, fields []field, columns []column) *encoder {
+	e := &encoder{types: newTypeMap()}
+	for i, f := range fields {
+		if columns[i].Generated {
+			continue
+		}
+		t := record.FieldByIndex(f.index).Type
+		if t.Kind() == reflect.Pointer {
+			t = t.Elem()
+		}
+		e.fields, e.columns = append(e.fields, f), append(e.columns, columns[i])
+		e.plain = append(e.plain, reflect.PointerTo(t).NumMethod() == 0)
+	}
+	return e
+}
+
+var errNotText = errors.New("PostgreSQL cannot store text with NUL bytes or invalid UTF-8")
+
+// append appends the value of column i to dst, which must not be nil. It returns nil for NULL.
+func (e *encoder) append(dst []byte, record reflect.Value, i int) ([]byte, error) {
+	out, err := e.appendValue(dst, record.FieldByIndex(e.fields[i].index), i)
+	if err == nil && out != nil && (bytes.IndexByte(out[len(dst):], 0) >= 0 || !utf8.Valid(out[len(dst):])) {
+		err = errNotText
+	}
+	if err != nil {
+		return nil, fmt.Errorf("field %s, column %s: %w", e.fields[i].name, e.columns[i].quoted(), err)
+	}
+	return out, nil
+}
+
+func (e *encoder) appendValue(dst []byte, field reflect.Value, i int) ([]byte, error) {
+	v, oid := reflect.Indirect(field), e.columns[i].Type
+	switch {
+	case !v.IsValid():
+		return nil, nil
+	case v.Type() == reflect.TypeFor[time.Time]():
+		t := *v.Addr().Interface().(*time.Time)
+		if oid != pgtype.TimestampOID && oid != pgtype.TimestamptzOID {
+			break
+		}
+		// A column without time zone is read as UTC, so it is written as UTC.
+		if t = t.UTC(); t.Year() > 0 && t.Year() < 10000 {
+			return t.Truncate(time.Microsecond).AppendFormat(dst, time.RFC3339Nano), nil
+		}
+		return e.types.Encode(oid, pgtype.TextFormatCode, t, dst)
+	case !e.plain[i]:
+	case v.CanInt():
+		return strconv.AppendInt(dst, v.Int(), 10), nil
+	case v.CanUint():
+		return strconv.AppendUint(dst, v.Uint(), 10), nil
+	case v.CanFloat():
+		return strconv.AppendFloat(dst, v.Float(), 'g', -1, v.Type().Bits()), nil
+	case v.Kind() == reflect.Bool:
+		return strconv.AppendBool(dst, v.Bool()), nil
+	case v.Kind() == reflect.String && oid == pgtype.ByteaOID:
+		return fmt.Appendf(dst, `\x%x`, v.String()), nil
+	case v.Kind() == reflect.String:
+		return append(dst, v.String()...), nil
+	}
+	return e.types.Encode(oid, pgtype.TextFormatCode, field.Interface(), dst)
+}

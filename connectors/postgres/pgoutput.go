@@ -1,0 +1,172 @@
+package postgres
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/jackc/pglogrepl"
+)
+
+// logDecoder turns the messages of the pgoutput plugin into rows.
+type logDecoder struct {
+	*capture
+	emitted func(key [][]byte) (bool, error) // nil after the snapshot
+
+	columns []column // table.read, with the types of the last Relation message
+	places  []int    // of the columns in a tuple
+
+	transaction *pglogrepl.BeginMessage // nil between transactions
+	seen        int64                   // its changes so far
+}
+
+func (d *logDecoder) decode(ctx context.Context, message pglogrepl.Message, until pglogrepl.LSN) error {
+	switch m := message.(type) {
+	case *pglogrepl.BeginMessage:
+		d.transaction, d.seen = m, 0
+		return d.advance(ctx, m.FinalLSN, until)
+	case *pglogrepl.CommitMessage:
+		d.transaction = nil
+		return d.advance(ctx, m.TransactionEndLSN, until)
+	case *pglogrepl.RelationMessage:
+		return d.relation(m)
+	case *pglogrepl.InsertMessage:
+		if m.RelationID == d.table.oid {
+			return d.tuples(ctx, 0, nil, m.Tuple)
+		}
+	case *pglogrepl.UpdateMessage:
+		if m.RelationID == d.table.oid {
+			return d.update(ctx, m)
+		}
+	case *pglogrepl.DeleteMessage:
+		if m.RelationID == d.table.oid {
+			return d.tuples(ctx, m.OldTupleType, m.OldTuple, nil)
+		}
+	case *pglogrepl.TruncateMessage:
+		if slices.Contains(m.RelationIDs, d.table.oid) {
+			return d.change(ctx, row{op: Truncate})
+		}
+	}
+	return nil
+}
+
+// advance records that all transactions that committed before lsn were emitted. It stops at until, if that is set.
+func (d *logDecoder) advance(ctx context.Context, lsn, until pglogrepl.LSN) error {
+	if until != 0 {
+		lsn = min(lsn, until)
+	}
+	if lsn <= d.at.LSN {
+		return nil
+	}
+	d.at.LSN, d.at.Done = lsn, 0
+	return d.out.emit(ctx, row{at: d.at})
+}
+
+// relation finds the columns. The server describes a table before its first change and after each ALTER TABLE.
+func (d *logDecoder) relation(m *pglogrepl.RelationMessage) error {
+	if m.RelationID != d.table.oid {
+		return nil
+	}
+	d.columns, d.places = d.table.read(), nil
+	for i, c := range d.columns {
+		place := slices.IndexFunc(m.Columns, func(in *pglogrepl.RelationMessageColumn) bool {
+			return in.Name == c.Name
+		})
+		if place < 0 {
+			return refusal("the change at %s has no column %s: it is newer, renamed, dropped or not published",
+				d.at.LSN, c.quoted())
+		}
+		if i >= len(d.table.mapped) && m.Columns[place].Flags&1 == 0 {
+			return refusal("key column %s is not in the replica identity at %s", c.quoted(), d.at.LSN)
+		}
+		// The catalog has the base type of a domain, and only user-defined types can be domains.
+		const firstUserOID = 16384
+		if oid := m.Columns[place].DataType; oid < firstUserOID {
+			d.columns[i].Type = oid
+		}
+		d.places = append(d.places, place)
+	}
+	return nil
+}
+
+// tuples emits the deletion of the old tuple and the insertion of the new one. Either may be nil.
+func (d *logDecoder) tuples(ctx context.Context, oldKind uint8, oldTuple, newTuple *pglogrepl.TupleData) error {
+	if oldTuple != nil {
+		values, err := d.values(oldTuple, nil)
+		if err == nil {
+			err = d.change(ctx,
+				row{op: Delete, values: values, keyOnly: oldKind == pglogrepl.UpdateMessageTupleTypeKey})
+		}
+		if err != nil || newTuple == nil {
+			return err
+		}
+	}
+	values, err := d.values(newTuple, oldTuple)
+	if err != nil {
+		return err
+	}
+	return d.change(ctx, row{op: Insert, values: values})
+}
+
+func (d *logDecoder) update(ctx context.Context, m *pglogrepl.UpdateMessage) error {
+	values, err := d.values(m.NewTuple, m.OldTuple)
+	if err != nil {
+		return err
+	}
+	r := row{op: Update, values: values}
+	if m.OldTuple != nil {
+		old, err := d.values(m.OldTuple, nil)
+		if err != nil {
+			return err
+		}
+		if !slices.EqualFunc(d.keyOf(old), d.keyOf(values), bytes.Equal) {
+			return d.tuples(ctx, m.OldTupleType, m.OldTuple, m.NewTuple)
+		}
+		if m.OldTupleType == pglogrepl.UpdateMessageTupleTypeOld {
+			r.before = old
+		}
+	}
+	return d.change(ctx, r)
+}
+
+func (d *logDecoder) keyOf(values [][]byte) [][]byte { return values[len(d.table.mapped):] }
+
+// values picks the columns from a tuple. An update omits unchanged TOASTed values, which the old tuple supplies.
+func (d *logDecoder) values(tuple, old *pglogrepl.TupleData) ([][]byte, error) {
+	values := make([][]byte, len(d.places))
+	for i, place := range d.places {
+		c := tuple.Columns[place]
+		if c.DataType == pglogrepl.TupleDataTypeToast {
+			if old == nil || old.Columns[place].DataType != pglogrepl.TupleDataTypeText {
+				return nil, refusal("the update at %s omits the TOASTed value of column %s: "+
+					"set REPLICA IDENTITY FULL, drop the slot and start without state", d.at.LSN, d.columns[i].quoted())
+			}
+			c = old.Columns[place]
+		}
+		if c.DataType == pglogrepl.TupleDataTypeText {
+			values[i] = c.Data
+		}
+	}
+	return values, nil
+}
+
+// change emits a change unless the restored checkpoint or the coming snapshot has it.
+func (d *logDecoder) change(ctx context.Context, r row) error {
+	if d.seen++; d.seen <= d.at.Done {
+		return nil
+	}
+	d.at.Done = d.seen
+	if d.emitted != nil && r.op != Truncate {
+		switch emitted, err := d.emitted(d.keyOf(r.values)); {
+		case err != nil:
+			return err
+		case emitted:
+		case r.op == Delete:
+			r.op = Evict
+		default:
+			return nil
+		}
+	}
+	r.columns, r.time, r.at = d.columns, d.transaction.CommitTime.UnixMilli(), d.at
+	return d.out.emit(ctx, r)
+}

@@ -1,0 +1,171 @@
+package postgres
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strconv"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/flink-go/flink-go/api/stream"
+)
+
+// Table reads a table or view once. Subtasks read ranges of the primary key, and resume after a failure at the key
+// they had reached. Each range has its own snapshot, so a row whose key changes meanwhile may be missed or repeated.
+//
+// Without a primary key or a unique index of NOT NULL columns, one subtask reads everything, and the job cannot take
+// checkpoints. A row that does not fit T follows the error policy.
+func Table[T any](dsn, table string, options ...TableOption) stream.Source[T] {
+	c := newConfig(reflect.TypeFor[T](), dsn, table, options)
+	return stream.Source[T]{
+		Name: "PostgreSQL " + c.table, Bounded: true, FreshRecords: true, Faults: c.faults,
+		Enumerate: func(ctx *stream.RuntimeContext, found func(...stream.Split)) error {
+			splits, err := splitTable(ctx.Context(), c, ctx.Parallelism()*splitsPerSubtask)
+			if err == nil {
+				found(splits...)
+			}
+			return c.failed(err)
+		},
+		OpenSplit: func(ctx *stream.RuntimeContext, split stream.Split) (stream.Reader[T], error) {
+			r, err := openRange(ctx, c, split)
+			return tableReader[T]{r}, c.failed(err)
+		},
+	}
+}
+
+const (
+	splitsPerSubtask = 4
+	sampledPages     = 1000
+	tableApplication = "flink-go"
+)
+
+// tableSplit is the data of a split and, with a later After, its position.
+type tableSplit struct {
+	keyRange
+	Empty   bool   `json:"empty,omitempty"`
+	Key     string `json:"key"` // the columns that the bounds refer to
+	Started bool   `json:"started,omitempty"`
+}
+
+// splitTable always returns n splits with the same IDs, so that the runtime drops all of a repeated discovery, whose
+// bounds would differ.
+func splitTable(ctx context.Context, c *config, n int) ([]stream.Split, error) {
+	conn, err := connect(ctx, c.dsn, tableApplication)
+	if err != nil {
+		return nil, err
+	}
+	defer closeConn(ctx, conn)
+	t, err := describe(ctx, conn, c)
+	if err != nil {
+		return nil, err
+	}
+	bounds, err := sampleKeys(ctx, conn, t, n)
+	if err != nil {
+		return nil, fmt.Errorf("sample the keys: %w", err)
+	}
+	splits := make([]stream.Split, n)
+	for i := range splits {
+		s := tableSplit{Key: list(t.key), Empty: i > len(bounds)}
+		if i > 0 && !s.Empty {
+			s.After = bounds[i-1]
+		}
+		if i < len(bounds) {
+			s.UpTo = bounds[i]
+		}
+		splits[i].ID = strconv.Itoa(i)
+		if splits[i].Data, err = json.Marshal(s); err != nil {
+			return nil, err
+		}
+	}
+	return splits, nil
+}
+
+// sampleKeys returns up to n-1 ascending keys that divide the table about evenly.
+func sampleKeys(ctx context.Context, conn *pgx.Conn, t *table, n int) ([][][]byte, error) {
+	if len(t.key) == 0 {
+		return nil, nil
+	}
+	var pages float64
+	err := conn.QueryRow(ctx, `SELECT greatest(pg_relation_size($1::oid), sum(pg_relation_size(relid)))::float8 / 8192
+		FROM pg_partition_tree($1::oid)`, t.oid).Scan(&pages)
+	if err != nil {
+		return nil, err
+	}
+	rows, _ := conn.Query(ctx, fmt.Sprintf(`SELECT DISTINCT ON (flink_go_tile) %[1]s
+		FROM (SELECT %[1]s, ntile($1) OVER (ORDER BY %[1]s) flink_go_tile FROM %[2]s TABLESAMPLE SYSTEM ($2)) sample
+		WHERE flink_go_tile > 1 ORDER BY flink_go_tile, %[1]s`, list(t.key), t.name),
+		pgx.QueryResultFormats{pgx.TextFormatCode}, n, float32(100*sampledPages/max(pages, sampledPages)))
+	return pgx.CollectRows(rows, func(r pgx.CollectableRow) ([][]byte, error) {
+		return cloneValues(r.RawValues()), nil
+	})
+}
+
+// rangeReader reads one split.
+type rangeReader struct {
+	*feed
+	config  *config
+	decoder *decoder
+	rest    tableSplit
+}
+
+func openRange(rt *stream.RuntimeContext, c *config, split stream.Split) (*rangeReader, error) {
+	var s tableSplit
+	state := split.Data
+	if split.Position != nil {
+		state = split.Position
+	}
+	if err := json.Unmarshal(state, &s); err != nil {
+		return nil, refusal("the restored state is not that of a table source: %w", err)
+	}
+	if s.Key == "" && (s.Started || rt.Checkpointing()) {
+		return nil, refusal("it has no primary key, so reading cannot resume from a checkpoint: " +
+			"add a key, or run the job without checkpoints and savepoints")
+	}
+	fetch := func(ctx context.Context, out *output) error {
+		if s.Empty {
+			return nil
+		}
+		conn, err := connect(ctx, c.dsn, tableApplication)
+		if err != nil {
+			return err
+		}
+		defer closeConn(ctx, conn)
+		t, err := describe(ctx, conn, c)
+		if err != nil {
+			return err
+		}
+		if list(t.key) != s.Key {
+			return refusal("its key has changed from (%s) to (%s): start the job without state", s.Key, list(t.key))
+		}
+		return scan(ctx, conn, c, t, s.keyRange, row{}, out)
+	}
+	return &rangeReader{startFeed(rt, c, fetch), c, newDecoder(c.fields), s}, nil
+}
+
+func (r *rangeReader) read(record reflect.Value) (stream.Status, error) {
+	next, status, err := r.next()
+	if status == stream.Idle {
+		return stream.Waiting, nil
+	}
+	if next == nil {
+		return status, err
+	}
+	r.rest.After, r.rest.Started = next.at.Key, true
+	record.SetZero()
+	if err := r.decoder.decode(record, next.columns, next.values, false); err != nil {
+		return status, next.bad(r.config, err)
+	}
+	return status, nil
+}
+
+// Position implements stream.Positioner.
+func (r *rangeReader) Position() ([]byte, error) { return json.Marshal(r.rest) }
+
+type tableReader[T any] struct{ *rangeReader }
+
+func (r tableReader[T]) Next(v *T) (int64, stream.Status, error) {
+	status, err := r.read(reflect.ValueOf(v).Elem())
+	return stream.NoTimestamp, status, err
+}

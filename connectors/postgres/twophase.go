@@ -1,0 +1,147 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/flink-go/flink-go/api/stream"
+)
+
+// twoPhase writes the rows between two checkpoints in one prepared transaction. Its ID, which checkpoints store, is
+// ATTEMPT:NAME:XID. The XID tells what became of a transaction that is no longer prepared.
+type twoPhase struct {
+	*copier
+	begun     bool
+	committer *pgx.Conn // of Commit's goroutine; nil until it is needed
+}
+
+func openTwoPhase(rows *copier) (*twoPhase, error) {
+	ctx, conn := rows.rt.Context(), rows.conn
+	var limit int
+	if err := conn.QueryRow(ctx, `SELECT current_setting('max_prepared_transactions')::int`).Scan(&limit); err != nil {
+		return nil, err
+	}
+	if needed := 2 * rows.rt.Parallelism(); limit < needed {
+		return nil, refusal("max_prepared_transactions is %d: set it to at least %d and restart the server", limit,
+			needed)
+	}
+	// A duplicate key would wait for the sink's own prepared transaction, which the blocked task would never commit.
+	_, err := conn.Exec(ctx,
+		`SELECT set_config('lock_timeout', '1min', false) WHERE current_setting('lock_timeout') = '0'`)
+	if err != nil {
+		return nil, err
+	}
+	w := &twoPhase{copier: rows}
+	if err := w.rollBackLingering(ctx); err != nil {
+		return nil, fmt.Errorf("roll back the transactions of earlier attempts: %w", err)
+	}
+	return w, nil
+}
+
+// rollBackLingering rolls back what earlier attempts and jobs have prepared after the restored checkpoint.
+func (w *twoPhase) rollBackLingering(ctx context.Context) error {
+	restored, err := w.rt.RestoredTransactions()
+	if err != nil {
+		return err
+	}
+	rows, _ := w.conn.Query(ctx, `SELECT gid FROM pg_prepared_xacts WHERE database = current_database()`)
+	ids, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		other, ok := w.attempt.peer(id)
+		if !ok || !w.attempt.succeeds(other, w.rt.Parallelism()) ||
+			slices.ContainsFunc(restored, func(t stream.Transaction) bool { return string(t.Data) == id }) {
+			continue
+		}
+		w.rt.Log().Info("rolling back a transaction that no checkpoint contains", "gid", id)
+		_, err := w.conn.Exec(ctx, "ROLLBACK PREPARED "+literal(id))
+		if err != nil && sqlState(err) != undefinedObject {
+			return err
+		}
+	}
+	return nil
+}
+
+// Flush implements stream.Writer. Rows become visible only with a checkpoint, so they wait for a full batch.
+func (w *twoPhase) Flush() error { return w.err }
+
+func (w *twoPhase) send() error {
+	if !w.begun && len(w.rows) > 0 {
+		w.begun = true
+		_, err := w.conn.Exec(w.rt.Context(), "BEGIN ISOLATION LEVEL READ COMMITTED")
+		_ = w.lose(err) // Flush returns it
+	}
+	return w.copier.Flush()
+}
+
+// Prepare implements stream.Transactional.
+func (w *twoPhase) Prepare() ([]stream.Prepared, error) {
+	if err := w.send(); err != nil || !w.begun {
+		return nil, err
+	}
+	w.begun = false
+	var xid string
+	if err := w.conn.QueryRow(w.rt.Context(), `SELECT pg_current_xact_id()::text`).Scan(&xid); err != nil {
+		return nil, w.lose(err)
+	}
+	id := fmt.Sprintf("%s:%s:%s", w.attempt, w.config.exactlyOnce, xid)
+	if _, err := w.conn.Exec(w.rt.Context(), "PREPARE TRANSACTION "+literal(id)); err != nil {
+		return nil, w.lose(err)
+	}
+	return []stream.Prepared{{Data: []byte(id)}}, nil
+}
+
+// Commit implements stream.Transactional.
+func (w *twoPhase) Commit(ctx context.Context, t stream.Transaction) (err error) {
+	if w.committer == nil || w.committer.IsClosed() {
+		if w.committer, err = connect(ctx, w.config.dsn, w.attempt.String()); err != nil {
+			return w.config.failed(err)
+		}
+	}
+	id := string(t.Data)
+	if _, err = w.committer.Exec(ctx, "COMMIT PREPARED "+literal(id)); sqlState(err) == undefinedObject {
+		err = w.checkCommitted(ctx, id)
+	}
+	return w.config.failed(err)
+}
+
+// checkCommitted tells a repeated commit from the loss of a transaction.
+func (w *twoPhase) checkCommitted(ctx context.Context, id string) error {
+	var status string
+	err := w.committer.QueryRow(ctx, `SELECT coalesce(pg_xact_status($1::text::xid8), 'forgotten')`,
+		id[strings.LastIndexByte(id, ':')+1:]).Scan(&status)
+	switch {
+	case err != nil:
+		return fmt.Errorf("look up transaction %s, which is not prepared: %w", id, err)
+	case status == "aborted":
+		return refusal("data loss: transaction %s of a completed checkpoint was rolled back: "+
+			"restore an earlier checkpoint, or give the sink another UID to continue without these rows", id)
+	case status == "in progress":
+		return fmt.Errorf("transaction %s is not prepared, but in progress", id)
+	case status == "forgotten":
+		w.rt.Log().Warn("the outcome of an old transaction is unknown; assuming a commit", "gid", id)
+	}
+	return nil
+}
+
+// Close implements stream.Writer. Prepared transactions stay, because a checkpoint may have completed unnoticed.
+func (w *twoPhase) Close() error {
+	closeConn(w.rt.Context(), w.committer)
+	return w.copier.Close()
+}
+
+type twoPhaseWriter[T any] struct{ *twoPhase }
+
+func (w twoPhaseWriter[T]) Write(v *T) error {
+	if err := w.add(reflect.ValueOf(v).Elem()); err != nil || !w.full() {
+		return err
+	}
+	return w.send()
+}

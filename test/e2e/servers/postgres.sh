@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+# PostgreSQL from Debian at 127.0.0.1:${POSTGRES_PORT:-15432}, with logical replication and prepared transactions.
+# start prints the connection string. crash kills the server and starts it again with its data.
+# POSTGRES_BIN selects the programs of another version.
+. "$(dirname "$0")/lib.sh"
+PORT=${POSTGRES_PORT:-15432}
+NAME=postgres-$PORT
+# The server refuses to run as root, and another user cannot enter root's home.
+TOP=${TMPDIR:-/tmp}/flink-go-$NAME-$(id -u)
+as_server=()
+[ "$(id -u)" != 0 ] || as_server=(setpriv --reuid=postgres --regid=postgres --init-groups env -C /)
+PGBIN=${POSTGRES_BIN:-$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -1)}
+run() {
+  background "$NAME" "${as_server[@]}" "$PGBIN/postgres" -D "$TOP" -p "$PORT" -h 127.0.0.1 -k '' \
+    -c wal_level=logical -c max_replication_slots=32 -c max_wal_senders=32 -c max_prepared_transactions=64 -c fsync=off
+  until_ok 120 "$PGBIN/pg_isready" -h 127.0.0.1 -p "$PORT" -U postgres || { tail -20 "$RUN/$NAME.log" >&2; exit 1; }
+  echo "host=127.0.0.1 port=$PORT user=postgres sslmode=disable"
+}
+halt() {
+  if alive "$NAME"; then "${as_server[@]}" "$PGBIN/pg_ctl" stop -s -m immediate -D "$TOP"; fi
+  end "$NAME"
+}
+case ${1:-} in
+install) [ -x "$PGBIN/postgres" ] || apt_install postgresql ;;
+start)
+  [ -x "$PGBIN/postgres" ] || missing PostgreSQL
+  if ! alive "$NAME"; then
+    rm -rf "$TOP"
+    "${as_server[@]}" "$PGBIN/initdb" -D "$TOP" -U postgres -A trust --no-sync -E UTF8 --locale=C.UTF-8 >/dev/null
+  fi
+  run ;;
+crash) halt; run ;;
+stop) halt; rm -rf "$TOP" ;;
+status) alive "$NAME" ;;
+*) echo "usage: $0 install|start|crash|stop|status" >&2; exit 2 ;;
+esac
