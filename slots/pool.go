@@ -75,6 +75,7 @@ type PoolCluster struct {
 	Known        bool // it said what there is:
 	TaskManagers int
 	Total, Free  int
+	Refusal      string // which TaskManager cannot start a slot and why, "" if all can
 }
 
 // PoolEffect is what the owner of a Pool must do, in order: one of PoolDeclare, PoolAssigned, PoolFailed, PoolLost,
@@ -626,6 +627,8 @@ func (p *Pool) Waiting() string {
 // String is what follows after what a job has.
 func (c PoolCluster) String() string {
 	switch {
+	case c.Known && c.Refusal != "":
+		return fmt.Sprintf(", the cluster has %d on %d TaskManagers, but %s", c.Total, c.TaskManagers, c.Refusal)
 	case c.Known:
 		return fmt.Sprintf(", the cluster has %d (%d free) on %d TaskManagers", c.Total, c.Free, c.TaskManagers)
 	case c.Reached:

@@ -190,6 +190,7 @@ func EventTime[T any](s *Stream[T], strategy WatermarkStrategy[T]) *Stream[T] {
 		host := ctx.sourceHost(reflect.TypeFor[T](), out, func(v any, ts int64) { out.Record(v.(*T), ts) })
 		assigner := sources.NewAssigner(host, &rules.Strategy, n.env.pace(), upstreamOf(n))
 		o := &eventTimeOperator[T]{user: ctx.user(), out: out, millis: millis, assigner: assigner}
+		operators.Bypass(&o.out)
 		return operator.Instance{Inputs: []any{operator.Node[T](o)}, Lifecycle: assigner}, nil
 	}
 	return newStream[T](n)

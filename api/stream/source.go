@@ -189,6 +189,7 @@ func From[T any](env *Env, src Source[T]) *Stream[T] {
 	n.New = func(op *operator.Context, outs []any) (operator.Instance, error) {
 		ctx, records, out := newRuntimeContext(op), reflect.TypeFor[T](), outs[0].(operator.Node[T])
 		loop := &sourceLoop[T]{user: ctx.user(), out: out, clears: needsClearing(records, src.FreshRecords)}
+		operators.Bypass(&loop.out)
 		loop.millis, _ = n.source.millis.(func(*T) int64)
 		host := ctx.sourceHost(records, out, func(v any, ts int64) { out.Record(v.(*T), ts) })
 		return newSourceOperator(n, ctx, host, loop.read), nil

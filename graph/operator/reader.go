@@ -119,7 +119,9 @@ func (r *reader) batch(c int32, b batch) (done bool) {
 		}
 		if at < to {
 			r.wake(c)
+			from := at
 			at = b.deliver(r.node, at, to, r.interrupt)
+			r.local.Records.Add(int64(at - from))
 		}
 		r.at = progress{records: at, marks: mark}
 		if at < to {
@@ -131,9 +133,7 @@ func (r *reader) batch(c int32, b batch) (done bool) {
 		r.mark(c, view.marks[mark].Time)
 		mark++
 	}
-	n := int64(view.records)
-	r.local.Records.Add(n)
-	r.local.Bytes.Add(n * int64(r.size))
+	r.local.Bytes.Add(int64(view.records) * int64(r.size))
 	r.local.Buffers.Add(1)
 	r.at = progress{}
 	b.release()
@@ -180,6 +180,7 @@ func (r *reader) frame(c int32, f *Frame) (done bool, err error) {
 		node.Record(r.slot, ts)
 		if interrupt.IsSet() && i+1 < h.Records {
 			r.at = f.progress(i+1, p, marks)
+			r.remote.Records.Add(int64(i + 1 - first))
 			return false, nil
 		}
 	}
@@ -190,7 +191,7 @@ func (r *reader) frame(c int32, f *Frame) (done bool, err error) {
 		r.at = f.progress(h.Records, p, marks)
 		marks = r.markAt(c, marks)
 	}
-	r.remote.Records.Add(int64(h.Records))
+	r.remote.Records.Add(int64(h.Records - first))
 	r.remote.Bytes.Add(int64(frame.HeaderSize + h.Length))
 	r.remote.Buffers.Add(1)
 	r.at = progress{}

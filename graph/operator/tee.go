@@ -41,6 +41,27 @@ func (c *counted) Record(v any, ts int64) {
 	c.to.Record(v, ts)
 }
 
+// Probe shows the records of an operator's output to taps. It belongs to the task's goroutine.
+type Probe interface {
+	Attach(t Tap)
+	Detach(t Tap)
+}
+
+// Probed returns a Node[T] upstream of node and its Probe, which is nil unless t comes from TypeOf.
+func Probed(t Type, node any) (any, Probe) {
+	typ, ok := t.(*recordType)
+	if !ok {
+		return node, nil
+	}
+	probed, p := typ.record.Probe(node)
+	return probed, probe{p}
+}
+
+type probe struct{ *records.Probe }
+
+func (p probe) Attach(t Tap) { p.Probe.Attach(t) }
+func (p probe) Detach(t Tap) { p.Probe.Detach(t) }
+
 // NewCollector implements Type.
 func (t *recordType) NewCollector(each func(v any, ts int64)) any {
 	return t.record.Node(&collector{typ: t, each: each})

@@ -95,6 +95,7 @@ func NewBase(op *operator.Context, inputs []Input) (*Base, error) {
 func (b *Base) SetOutput(t *Type, node any) {
 	b.Output, b.Node, b.out = t, node, t.Receiver(node)
 	b.sides, b.outputs = nil, records.Controls{b.out}
+	records.Bypass(&b.out)
 }
 
 // AddSide adds a side output.

@@ -11,6 +11,9 @@ import (
 // values are fields, because a local variable whose address goes to an interface is an allocation. Each constructor
 // returns an operator.Node[T].
 
+// Bypass takes a pointer to an operator's reference to its output, see records.Bypass.
+func Bypass(output any) { records.Bypass(output) }
+
 func forward(b *Base) records.Forward { return records.Forward{To: b.Node.(Control)} }
 
 type mapOperator[T, U any] struct {
@@ -23,7 +26,9 @@ type mapOperator[T, U any] struct {
 
 // Map implements stream.Map.
 func Map[T, U any](b *Base, f func(T) U) any {
-	return &mapOperator[T, U]{Forward: forward(b), base: b, out: b.Node.(operator.Node[U]), f: f}
+	n := &mapOperator[T, U]{Forward: forward(b), base: b, out: b.Node.(operator.Node[U]), f: f}
+	Bypass(&n.out)
+	return n
 }
 
 func (n *mapOperator[T, U]) Record(v *T, ts int64) {
@@ -44,7 +49,9 @@ type mapRefOperator[T, U any] struct {
 
 // MapRef implements stream.MapRef.
 func MapRef[T, U any](b *Base, f func(*T) U) any {
-	return &mapRefOperator[T, U]{Forward: forward(b), base: b, out: b.Node.(operator.Node[U]), f: f}
+	n := &mapRefOperator[T, U]{Forward: forward(b), base: b, out: b.Node.(operator.Node[U]), f: f}
+	Bypass(&n.out)
+	return n
 }
 
 func (n *mapRefOperator[T, U]) Record(v *T, ts int64) {
@@ -62,7 +69,9 @@ type filterOperator[T any] struct {
 
 // Filter implements stream.Filter.
 func Filter[T any](b *Base, keep func(T) bool) any {
-	return &filterOperator[T]{forward(b), b, b.Node.(operator.Node[T]), keep}
+	n := &filterOperator[T]{forward(b), b, b.Node.(operator.Node[T]), keep}
+	Bypass(&n.out)
+	return n
 }
 
 func (n *filterOperator[T]) Record(v *T, ts int64) {
@@ -84,7 +93,9 @@ type filterRefOperator[T any] struct {
 
 // FilterRef implements stream.FilterRef.
 func FilterRef[T any](b *Base, keep func(*T) bool) any {
-	return &filterRefOperator[T]{forward(b), b, b.Node.(operator.Node[T]), keep}
+	n := &filterRefOperator[T]{forward(b), b, b.Node.(operator.Node[T]), keep}
+	Bypass(&n.out)
+	return n
 }
 
 func (n *filterRefOperator[T]) Record(v *T, ts int64) {
@@ -104,7 +115,9 @@ type updateOperator[T any] struct {
 
 // Update implements stream.Update.
 func Update[T any](b *Base, change func(*T)) any {
-	return &updateOperator[T]{forward(b), b, b.Node.(operator.Node[T]), change}
+	n := &updateOperator[T]{forward(b), b, b.Node.(operator.Node[T]), change}
+	Bypass(&n.out)
+	return n
 }
 
 func (n *updateOperator[T]) Record(v *T, ts int64) {
@@ -122,7 +135,9 @@ type pickOperator[T, U any] struct {
 
 // Pick implements stream.Pick.
 func Pick[T, U any](b *Base, part func(*T) *U) any {
-	return &pickOperator[T, U]{forward(b), b, b.Node.(operator.Node[U]), part}
+	n := &pickOperator[T, U]{forward(b), b, b.Node.(operator.Node[U]), part}
+	Bypass(&n.out)
+	return n
 }
 
 func (n *pickOperator[T, U]) Record(v *T, ts int64) {
@@ -138,6 +153,7 @@ func (n *pickOperator[T, U]) Record(v *T, ts int64) {
 //go:noinline // each inlined call would compile the closure again
 func Emitter[U any](b *Base) func(U) {
 	out, result := b.Node.(operator.Node[U]), new(U)
+	Bypass(&out)
 	return func(u U) {
 		*result = u
 		b.emitted.Add(1)
@@ -156,7 +172,9 @@ type flatMapOperator[T, U any] struct {
 
 // FlatMap implements stream.FlatMap.
 func FlatMap[T, U any](b *Base, f func(T) iter.Seq[U]) any {
-	return &flatMapOperator[T, U]{Forward: forward(b), base: b, out: b.Node.(operator.Node[U]), f: f}
+	n := &flatMapOperator[T, U]{Forward: forward(b), base: b, out: b.Node.(operator.Node[U]), f: f}
+	Bypass(&n.out)
+	return n
 }
 
 func (n *flatMapOperator[T, U]) Record(v *T, ts int64) {

@@ -124,14 +124,22 @@ func schemaOf(t reflect.Type, around []reflect.Type) *Schema {
 	}
 }
 
+// maskedMark in Field.Was marks a field whose value tools must not show. It is no identifier, so it matches no former
+// name. A JSON field of its own would make older releases refuse the schema.
+const maskedMark = "(masked)"
+
 // formerNames reads the tag of a field.
-func formerNames(tag reflect.StructTag) []string {
+func formerNames(tag reflect.StructTag) (was []string) {
 	for option := range strings.SplitSeq(tag.Get("state"), ",") {
 		if names, ok := strings.CutPrefix(option, "was="); ok {
-			return strings.Split(names, "|")
+			was = strings.Split(names, "|")
+			break
 		}
 	}
-	return nil
+	if tag.Get("tap") == "masked" || tag.Get("json") == "-" {
+		was = append(was, maskedMark)
+	}
+	return was
 }
 
 // String names the type that the schema is of, as Go would.

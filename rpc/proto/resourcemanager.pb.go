@@ -1117,6 +1117,7 @@ type TaskManagerInfo struct {
 	MemoryBytes         int64                  `protobuf:"varint,10,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	Slots               []*SlotStatus          `protobuf:"bytes,11,rep,name=slots,proto3" json:"slots,omitempty"`
 	MetricsAddress      string                 `protobuf:"bytes,12,opt,name=metrics_address,json=metricsAddress,proto3" json:"metrics_address,omitempty"`
+	SlotFailure         string                 `protobuf:"bytes,13,opt,name=slot_failure,json=slotFailure,proto3" json:"slot_failure,omitempty"` // why the latest slot request failed; empty if it succeeded
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -1235,6 +1236,13 @@ func (x *TaskManagerInfo) GetMetricsAddress() string {
 	return ""
 }
 
+func (x *TaskManagerInfo) GetSlotFailure() string {
+	if x != nil {
+		return x.SlotFailure
+	}
+	return ""
+}
+
 var File_rpc_proto_resourcemanager_proto protoreflect.FileDescriptor
 
 const file_rpc_proto_resourcemanager_proto_rawDesc = "" +
@@ -1319,7 +1327,7 @@ const file_rpc_proto_resourcemanager_proto_rawDesc = "" +
 	"\tresources\x18\x01 \x01(\v2\x1c.flinkgo.v1.ClusterResourcesR\tresources\"\x1c\n" +
 	"\x1aRequestTaskManagersRequest\"_\n" +
 	"\x1bRequestTaskManagersResponse\x12@\n" +
-	"\rtask_managers\x18\x01 \x03(\v2\x1b.flinkgo.v1.TaskManagerInfoR\ftaskManagers\"\xf7\x03\n" +
+	"\rtask_managers\x18\x01 \x03(\v2\x1b.flinkgo.v1.TaskManagerInfoR\ftaskManagers\"\x9a\x04\n" +
 	"\x0fTaskManagerInfo\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12\x1f\n" +
@@ -1337,7 +1345,8 @@ const file_rpc_proto_resourcemanager_proto_rawDesc = "" +
 	"\fmemory_bytes\x18\n" +
 	" \x01(\x03R\vmemoryBytes\x12,\n" +
 	"\x05slots\x18\v \x03(\v2\x16.flinkgo.v1.SlotStatusR\x05slots\x12'\n" +
-	"\x0fmetrics_address\x18\f \x01(\tR\x0emetricsAddress2\xc8\a\n" +
+	"\x0fmetrics_address\x18\f \x01(\tR\x0emetricsAddress\x12!\n" +
+	"\fslot_failure\x18\r \x01(\tR\vslotFailure2\xc8\a\n" +
 	"\x0fResourceManager\x12i\n" +
 	"\x14RegisterTaskExecutor\x12'.flinkgo.v1.RegisterTaskExecutorRequest\x1a(.flinkgo.v1.RegisterTaskExecutorResponse\x12W\n" +
 	"\x0eSendSlotReport\x12!.flinkgo.v1.SendSlotReportRequest\x1a\".flinkgo.v1.SendSlotReportResponse\x12`\n" +

@@ -1460,6 +1460,7 @@ func (*ListLogsRequest) Descriptor() ([]byte, []int) {
 type ListLogsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Files         []*LogFile             `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
+	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"` // host and path: equal for TaskManagers that share their log directory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1499,6 +1500,13 @@ func (x *ListLogsResponse) GetFiles() []*LogFile {
 		return x.Files
 	}
 	return nil
+}
+
+func (x *ListLogsResponse) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
 }
 
 type LogFile struct {
@@ -1906,8 +1914,10 @@ func (*ProfileTasks) Descriptor() ([]byte, []int) {
 // TapTasks asks for a sample of the records that the tasks send.
 type TapTasks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Target        []byte                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"` // vertex to which they go
-	Limit         int32                  `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`  // it ends with so many
+	Target        []byte                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`                            // vertex to which they go
+	Limit         int32                  `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`                             // it ends with so many
+	Operator      []byte                 `protobuf:"bytes,3,opt,name=operator,proto3" json:"operator,omitempty"`                        // instead of target: the output of this operator, or the input of this sink
+	AllTargets    bool                   `protobuf:"varint,4,opt,name=all_targets,json=allTargets,proto3" json:"all_targets,omitempty"` // each record once, whichever vertices it goes to; older workers use target
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1954,6 +1964,20 @@ func (x *TapTasks) GetLimit() int32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *TapTasks) GetOperator() []byte {
+	if x != nil {
+		return x.Operator
+	}
+	return nil
+}
+
+func (x *TapTasks) GetAllTargets() bool {
+	if x != nil {
+		return x.AllTargets
+	}
+	return false
 }
 
 // ForgetSubscriber has the sinks that publish a topic drop what they keep for a subscriber that will not come back.
@@ -2505,9 +2529,10 @@ const file_rpc_proto_taskexecutor_proto_rawDesc = "" +
 	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x12\n" +
 	"\x04over\x18\x04 \x01(\bR\x04over\"\x17\n" +
 	"\x15JobMasterLostResponse\"\x11\n" +
-	"\x0fListLogsRequest\"=\n" +
+	"\x0fListLogsRequest\"[\n" +
 	"\x10ListLogsResponse\x12)\n" +
-	"\x05files\x18\x01 \x03(\v2\x13.flinkgo.v1.LogFileR\x05files\"T\n" +
+	"\x05files\x18\x01 \x03(\v2\x13.flinkgo.v1.LogFileR\x05files\x12\x1c\n" +
+	"\tdirectory\x18\x02 \x01(\tR\tdirectory\"T\n" +
 	"\aLogFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12!\n" +
@@ -2529,10 +2554,13 @@ const file_rpc_proto_taskexecutor_proto_rawDesc = "" +
 	"\x03tap\x18\x05 \x01(\v2\x14.flinkgo.v1.TapTasksH\x00R\x03tap\x126\n" +
 	"\x06forget\x18\x06 \x01(\v2\x1c.flinkgo.v1.ForgetSubscriberH\x00R\x06forgetB\x06\n" +
 	"\x04what\"\x0e\n" +
-	"\fProfileTasks\"8\n" +
+	"\fProfileTasks\"u\n" +
 	"\bTapTasks\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\fR\x06target\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"H\n" +
+	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12\x1a\n" +
+	"\boperator\x18\x03 \x01(\fR\boperator\x12\x1f\n" +
+	"\vall_targets\x18\x04 \x01(\bR\n" +
+	"allTargets\"H\n" +
 	"\x10ForgetSubscriber\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +

@@ -180,6 +180,9 @@ func (r *resourceManager) askCluster() {
 			for _, tm := range answer.GetTaskManagers() {
 				c.Total += int(tm.GetSlotsTotal())
 				c.Free += int(tm.GetSlotsFree())
+				if why := tm.GetSlotFailure(); why != "" {
+					c.Refusal = "TaskManager " + tm.GetResourceId() + " cannot start a slot: " + why
+				}
 			}
 			m.pool.SetCluster(c)
 		}

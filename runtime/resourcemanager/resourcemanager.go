@@ -60,6 +60,7 @@ type taskManager struct {
 	info      *pb.RegisterTaskExecutorRequest // read-only
 	freeBytes int64                           // memory, as of the last heartbeat
 	heard     time.Time                       // wall time of the last sign of life
+	refusal   string                          // why the latest slot request failed, "" if it succeeded
 }
 
 // jobMaster is a registered JobMaster.
@@ -162,6 +163,12 @@ func (rm *ResourceManager) requestSlot(e slots.RequestSlot) {
 	answered := func(_ struct{}, err error) {
 		if err != nil {
 			rm.log.Warn("slot request was not met", "job", e.Job, "slot", e.Slot, "alloc", e.Alloc, "err", err)
+		}
+		// A conflict is about one slot, which the next report settles.
+		if tm := rm.tms[e.Slot.Resource]; tm != nil && core.KindOf(err) != core.Conflict {
+			if tm.refusal = ""; err != nil {
+				tm.refusal = err.Error()
+			}
 		}
 		rm.apply(rm.manager.Requested(time.Now(), e.Slot, e.Alloc, err))
 	}
@@ -547,6 +554,7 @@ func (rm *ResourceManager) describe(tm *taskManager) *pb.TaskManagerInfo {
 		},
 		MemoryBytes:    tm.info.GetMemoryBytes(),
 		MetricsAddress: tm.info.GetMetricsAddress(),
+		SlotFailure:    tm.refusal,
 	}
 	for _, s := range rm.manager.SlotsOf(tm.id) {
 		status := &pb.SlotStatus{

@@ -74,7 +74,7 @@ func (t *Task) build() error {
 	if err := t.openState(); err != nil {
 		return err
 	}
-	t.nodes = make([]*node, len(chain.Nodes))
+	t.nodes, t.probes = make([]*node, len(chain.Nodes)), map[port]operator.Probe{}
 	consumers, err := t.addWriters()
 	if err != nil {
 		return err
@@ -85,7 +85,8 @@ func (t *Task) build() error {
 		t.nodes[i] = &node{stream: n, context: t.operatorContext(i)}
 		outs := make([]any, len(n.Outputs))
 		for k, typ := range n.Outputs {
-			outs[k] = t.countOutput(i, k, typ.Tee(consumers[i][k]), len(consumers[i][k]), emitted)
+			to := t.countOutput(i, k, typ.Tee(consumers[i][k]), len(consumers[i][k]), emitted)
+			outs[k], t.probes[port{i, k}] = operator.Probed(typ, to)
 		}
 		instance, err := n.New(t.nodes[i].context, outs)
 		if err != nil {
@@ -182,7 +183,7 @@ func (t *Task) flowsOf(emitted [][]*operator.Counter) []flow {
 			f.out = append(f.out, of(i, k)...)
 		}
 		if len(n.Outputs) == 0 && n.Emission == operator.EmissionOne {
-			f.out = f.in // a sink writes what it gets
+			f.out, f.sink = f.in, true // a sink writes what it gets
 		}
 	}
 	return flows

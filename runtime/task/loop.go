@@ -183,6 +183,7 @@ func (t *Task) between() {
 	if now-t.meter.published >= publishEvery {
 		t.meter.published = now
 		t.publish()
+		t.meter.counted.Store(t.meter.now())
 	}
 	if len(t.timers) > 0 {
 		t.fire(now)

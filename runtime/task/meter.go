@@ -24,6 +24,7 @@ type meter struct {
 	soft    atomic.Int64 // for credits, between two records
 	hard    atomic.Int64 // for credits, within one
 	since   atomic.Int64 // nanoseconds from base to the begin of the wait under way, 0: none
+	counted atomic.Int64 // when the published counters were last up to date
 	waits   atomic.Int32 // what that is for
 	begin   atomic.Int64 // of RUNNING, and its end
 	finish  atomic.Int64
@@ -72,6 +73,7 @@ func (m *meter) wait(begin bool, what int32, total *atomic.Int64) {
 		return
 	}
 	total.Store(total.Load() + now - m.since.Load())
+	m.counted.Store(now)
 	m.since.Store(0)
 }
 
@@ -118,6 +120,8 @@ func (m *meter) read(t times, b *built) core.IOMetrics {
 		io.RecordsOut += uint64(s.Records.Shown())
 		io.BytesOut += uint64(s.Bytes.Shown())
 	}
+	written, _ := b.written()
+	io.RecordsOut += uint64(written)
 	return io
 }
 

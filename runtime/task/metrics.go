@@ -136,7 +136,20 @@ type built struct {
 }
 
 // flow is how the records of an operator are counted: the sums of counters.
-type flow struct{ in, out []*operator.Counter }
+type flow struct {
+	in, out []*operator.Counter
+	sink    bool
+}
+
+// written counts the records that the sinks of the chain have received. ok is false if it has none.
+func (b *built) written() (n int64, ok bool) {
+	for _, f := range b.flows {
+		if f.sink {
+			n, ok = n+sum(f.in), true
+		}
+	}
+	return n, ok
+}
 
 // made is what the task is made of, nothing while it is being made. Any goroutine.
 func (t *Task) made() *built {
@@ -165,11 +178,31 @@ type rates struct {
 	mostly  string   // what the task has done most of the time: busy, idle or held
 	since   int64    // when that began, in milliseconds since 1970
 	samples []sample // oldest first; of before the window only the latest
+	changes map[string]change
+}
+
+// change is the value of a metric, and when a reading first saw it, in milliseconds since 1970.
+type change struct{ value, at int64 }
+
+// changedAt returns when a value last changed, or 0 if it has always been initial.
+func (r *rates) changedAt(name string, value, initial, now int64) int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.changes == nil {
+		r.changes = map[string]change{}
+	}
+	last, known := r.changes[name]
+	if known && last.value != value || !known && value != initial {
+		last = change{value, now}
+		r.changes[name] = last
+	}
+	return last.at
 }
 
 type sample struct {
-	at     int64 // nanoseconds since the task's start
-	totals map[total]int64
+	at      int64 // nanoseconds since the task's start
+	counted int64 // when the counters were up to date: a slow operator publishes them rarely
+	totals  map[total]int64
 }
 
 // total names a sum that rises.
@@ -221,8 +254,7 @@ func (r *rates) keep(s sample) {
 // reading collects metrics, and the totals of which rates are told.
 type reading struct {
 	base, now sample
-	seconds   float64 // between the two
-	operator  int     // see total
+	operator  int // see total
 	metrics   []*pb.Metric
 }
 
@@ -232,14 +264,18 @@ func (r *reading) add(name, kind string, value float64) {
 
 func (r *reading) gauge(name string, value float64) { r.add(name, kindGauge, value) }
 
-// rate returns by how much a total has risen per second.
+// rate returns by how much a published counter has risen per second.
 func (r *reading) rate(name string, c *operator.Counter, n int64) float64 {
-	key := total{r.operator, name, c}
+	return r.slope(total{r.operator, name, c}, n, r.now.counted-r.base.counted)
+}
+
+// slope returns by how much a total has changed per second since the base, which was so many nanoseconds ago.
+func (r *reading) slope(key total, n, nanos int64) float64 {
 	r.now.totals[key] = n
-	if r.seconds <= 0 {
+	if nanos <= 0 {
 		return 0
 	}
-	return float64(n-r.base.totals[key]) / r.seconds
+	return float64(n-r.base.totals[key]) / time.Duration(nanos).Seconds()
 }
 
 // counter adds a total and its rate, under Flink's two names.
@@ -257,10 +293,13 @@ func (r *reading) take() []*pb.Metric {
 
 // readMetrics tells all metrics of the task. Any goroutine.
 func (t *Task) readMetrics(now int64, tm times, io core.IOMetrics, metrics []metric) []MetricGroup {
-	r := &reading{base: t.rates.base(now), now: sample{now, map[total]int64{}}, operator: -1}
-	r.seconds = time.Duration(now - r.base.at).Seconds()
+	r := &reading{base: t.rates.base(now), now: sample{now, now, map[total]int64{}}, operator: -1}
+	if counted := t.meter.counted.Load(); tm.waiting == 0 && counted > 0 {
+		r.now.counted = min(counted, now)
+	}
 	defer func() { t.rates.keep(r.now) }()
 	t.taskMetrics(r, tm, io)
+	t.progressMetrics(r, io, metrics)
 	groups := append([]MetricGroup{{Metrics: r.take()}}, r.within(core.OperatorID{}, "", metrics)...)
 	flows := t.made().flows
 	for i := range t.vertex.Operators {
@@ -306,8 +345,12 @@ func (r *reading) metric(m metric) {
 	switch {
 	case m.kind == kindMeter:
 		r.add(m.name, kindMeter, r.rate(m.name, m.counter, m.counter.Shown()))
+	case m.counter != nil && (m.name == "numLateRecordsDropped" || m.name == "numRecordsSkipped"):
+		r.counter(m.name, m.counter.Shown())
 	case m.counter != nil:
 		r.add(m.name, kindCounter, float64(m.counter.Shown()))
+	case m.gauge != nil && m.name == "pendingRecords":
+		r.backlog(m.ask())
 	case m.gauge != nil:
 		r.gauge(m.name, m.ask())
 	default:
@@ -319,6 +362,35 @@ func (r *reading) metric(m metric) {
 		}
 		r.metrics = append(r.metrics, &pb.Metric{Name: m.name, Kind: kindHistogram, Value: float64(d.Count), Distribution: p})
 	}
+}
+
+// backlog adds the records that a source has yet to read, and by how many a second they grow.
+func (r *reading) backlog(pending float64) {
+	r.gauge("pendingRecords", pending)
+	if math.IsNaN(pending) {
+		return
+	}
+	key := total{operator: r.operator, name: "pendingRecords"}
+	growth := r.slope(key, int64(pending), r.now.at-r.base.at)
+	if _, known := r.base.totals[key]; known { // a backlog at the start has not grown
+		r.gauge("pendingRecordsGrowthPerSecond", growth)
+	}
+}
+
+// progressMetrics adds when this reading was taken, and when input, output and event time last advanced: milliseconds
+// since 1970, as exact as readings are frequent, or 0 for never.
+func (t *Task) progressMetrics(r *reading, io core.IOMetrics, metrics []metric) {
+	now := time.Now().UnixMilli()
+	changed := func(name string, value, initial int64) {
+		r.gauge(name, float64(t.rates.changedAt(name, value, initial, now)))
+	}
+	r.gauge("reportTime", float64(now))
+	changed("lastRecordInTime", int64(io.RecordsIn), 0)
+	if written, ok := t.made().written(); ok {
+		changed("lastRecordSendTime", written, 0)
+	}
+	w, _ := t.watermarkOf(len(t.vertex.Operators)-1, metrics)
+	changed("lastWatermarkTime", w.out, operator.NoTimestamp)
 }
 
 // quantiles are those of pb.MetricDistribution, in its order.
@@ -364,7 +436,9 @@ func (t *Task) taskMetrics(r *reading, tm times, io core.IOMetrics) {
 	r.gauge("Shuffle.Netty.Output.Buffers.outPoolUsage", share(int(m.used.Load()), int(m.credits.Load())))
 
 	const ms = float64(time.Millisecond)
-	perSecond := func(name string, nanos int64) float64 { return min(r.rate(name, nil, nanos)/ms, 1000) }
+	perSecond := func(name string, nanos int64) float64 {
+		return min(r.slope(total{operator: -1, name: name}, nanos, r.now.at-r.base.at)/ms, 1000)
+	}
 	busy, idle := perSecond("busy", tm.busy), perSecond("idle", tm.idle)
 	soft, hard := perSecond("soft", tm.soft), perSecond("hard", tm.hard)
 	r.gauge("busyTimeMsPerSecond", busy)
@@ -402,8 +476,7 @@ func (t *Task) operatorMetrics(r *reading, i int, f flow, tm times, registered [
 	in, out := sum(f.in), sum(f.out)
 	r.counter("numRecordsIn", in)
 	r.counter("numRecordsOut", out)
-	last := i == len(t.vertex.Operators)-1
-	if last && len(t.cfg.Chain.Outs) == 0 {
+	if last := i == len(t.vertex.Operators)-1; f.sink || last && len(t.cfg.Chain.Outs) == 0 {
 		r.add("numRecordsSend", kindCounter, float64(in))
 	}
 	watermark, own := t.watermarkOf(i, registered)

@@ -75,6 +75,7 @@ type Task struct {
 	active  int32 // index of the node whose user code runs or ran last, -1: none yet
 	inputs  []operator.Input
 	counts  []*operator.Counter // that the chain was given
+	probes  map[port]operator.Probe
 	outputs []operator.Output
 	outlets []*network.Outlet
 	source  operator.Source
@@ -175,21 +176,6 @@ func (t *Task) HandleEvent(op core.OperatorID, payload []byte) {
 	})
 }
 
-// Tap lets tap see a sample of what the task sends to a vertex until stop is called. Any goroutine.
-func (t *Task) Tap(to core.VertexID, tap operator.Tap) (stop func()) {
-	each := func(f func(operator.Output)) func() {
-		return func() {
-			for k, o := range t.outputs {
-				if t.cfg.Chain.Outs[k].Target == to {
-					f(o)
-				}
-			}
-		}
-	}
-	t.gate.Run(each(func(o operator.Output) { o.Tap(tap) }))
-	return func() { t.gate.Run(each(func(o operator.Output) { o.Untap(tap) })) }
-}
-
 // Report says how the task is doing. Accumulators are as they were read last; before the end each Report asks for the
 // next reading.
 func (t *Task) Report() Report { return t.tell(true) }
@@ -216,6 +202,8 @@ func (t *Task) tell(metricsToo bool) Report {
 		t.gate.Run(t.readAccumulators)
 	case tm.waiting > 0 && tm.waits == waitsForRoom:
 		t.gate.Run(func() {}) // it will look how full its outputs are
+	case tm.waiting == 0 && r.State == core.ExecutionRunning:
+		t.gate.Run(func() {}) // a slow operator interrupts its batch, which may take minutes, and publishes its counters
 	}
 	return r
 }

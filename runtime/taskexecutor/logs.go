@@ -1,6 +1,7 @@
 package taskexecutor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -28,7 +30,9 @@ func (t *TaskExecutor) ListLogs(ctx context.Context, _ *pb.ListLogsRequest) (*pb
 	if err != nil {
 		return nil, core.E("list logs", core.Internal, string(t.cfg.Resource), err)
 	}
-	out := &pb.ListLogsResponse{}
+	host, _ := os.Hostname() // without it, the path alone identifies the directory
+	path, _ := filepath.Abs(t.cfg.LogDir)
+	out := &pb.ListLogsResponse{Directory: host + ":" + path}
 	for _, e := range entries {
 		if err := ctx.Err(); err != nil {
 			return nil, rpc.ContextError(ctx, "list logs", string(t.cfg.Resource))
@@ -45,16 +49,14 @@ func (t *TaskExecutor) ListLogs(ctx context.Context, _ *pb.ListLogsRequest) (*pb
 // ReadLog implements rpc.TaskExecutorGateway. Names reach nothing outside the log directory (SEC-07).
 func (t *TaskExecutor) ReadLog(ctx context.Context, in *pb.ReadLogRequest, chunk func([]byte) error) error {
 	const op = "read log"
-	name := in.GetName()
-	switch name {
-	case "":
-		name = t.cfg.LogFile
-	case "stdout":
-		name = t.cfg.OutFile
+	names := []string{cmp.Or(in.GetName(), t.cfg.LogFile)}
+	if in.GetName() == "stdout" {
+		names = t.stdoutFiles()
 	}
-	if t.cfg.LogDir == "" || name == "" {
+	if t.cfg.LogDir == "" || len(names) == 0 || names[0] == "" {
 		return core.E(op, core.NotFound, in.GetName(), errors.New("this TaskManager writes no such file"))
 	}
+	name := names[0]
 	if in.GetOffset() < 0 || in.GetLimit() < 0 {
 		return core.E(op, core.Invalid, clip.Name(name), fmt.Errorf("offset %d, limit %d: want none negative", in.GetOffset(), in.GetLimit()))
 	}
@@ -63,24 +65,21 @@ func (t *TaskExecutor) ReadLog(ctx context.Context, in *pb.ReadLogRequest, chunk
 		return core.E(op, core.Internal, clip.Name(name), err)
 	}
 	defer root.Close()
-	// Only files directly in the directory are logs: a link is not, wherever it points.
-	info, err := root.Lstat(name)
-	if err != nil || !info.Mode().IsRegular() || strings.ContainsAny(name, `/\`) {
-		if err == nil || !errors.Is(err, fs.ErrNotExist) {
-			err = fs.ErrNotExist // say no more than that
+	var parts []io.Reader
+	skip := in.GetOffset()
+	for _, name := range names {
+		f, size, err := openLog(root, name)
+		if core.KindOf(err) == core.NotFound && len(names) > 1 {
+			continue // a worker's output was removed, or never rotated
 		}
-		return core.E(op, core.NotFound, clip.Name(name), err)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		parts = append(parts, io.NewSectionReader(f, min(skip, size), max(size-skip, 0)))
+		skip = max(skip-size, 0)
 	}
-	f, err := root.Open(name)
-	if err != nil {
-		return core.E(op, core.Internal, clip.Name(name), err)
-	}
-	defer f.Close()
-	limit := in.GetLimit()
-	if limit == 0 {
-		limit = math.MaxInt64 - in.GetOffset()
-	}
-	r := io.NewSectionReader(f, in.GetOffset(), limit)
+	r := io.LimitReader(io.MultiReader(parts...), cmp.Or(in.GetLimit(), math.MaxInt64))
 	buf := make([]byte, logChunk)
 	for {
 		if ctx.Err() != nil {
@@ -100,6 +99,30 @@ func (t *TaskExecutor) ReadLog(ctx context.Context, in *pb.ReadLogRequest, chunk
 			return core.E(op, core.Internal, clip.Name(name), err)
 		}
 	}
+}
+
+// stdoutFiles names the standard output of the TaskManager and then that of its workers, oldest first.
+func (t *TaskExecutor) stdoutFiles() (names []string) {
+	if t.cfg.OutFile != "" {
+		names = append(names, t.cfg.OutFile)
+	}
+	if l, ok := t.cfg.Workers.(interface{ StdoutFiles() []string }); ok {
+		names = append(names, l.StdoutFiles()...)
+	}
+	return names
+}
+
+// openLog opens a regular file directly in root. A link is no log, wherever it points.
+func openLog(root *os.Root, name string) (f *os.File, size int64, err error) {
+	const op = "read log"
+	info, err := root.Lstat(name)
+	if err != nil || !info.Mode().IsRegular() || strings.ContainsAny(name, `/\`) {
+		return nil, 0, core.E(op, core.NotFound, clip.Name(name), fs.ErrNotExist)
+	}
+	if f, err = root.Open(name); err != nil {
+		return nil, 0, core.E(op, core.Internal, clip.Name(name), err)
+	}
+	return f, info.Size(), nil
 }
 
 // logChunk is the size of a piece of a log on its way.

@@ -93,6 +93,8 @@ type subtask interface {
 	Report(metricsToo bool) (*pb.TaskReport, []*pb.MetricGroup)
 	// Tap shows tap a sample of what the task sends to a vertex.
 	Tap(to core.VertexID, tap operator.Tap) (stop func())
+	TapOperator(op core.OperatorID, tap operator.Tap) (stop func())
+	TapSent(tapFor func(to core.VertexID) operator.Tap) (stop func())
 	Done() <-chan struct{}
 }
 

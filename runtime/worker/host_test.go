@@ -61,6 +61,14 @@ func (f *fakeTask) Report(bool) (*pb.TaskReport, []*pb.MetricGroup) {
 }
 
 // Tap shows as many records as are wanted.
+func (f *fakeTask) TapOperator(_ core.OperatorID, tap operator.Tap) func() {
+	return f.Tap(core.VertexID{}, tap)
+}
+
+func (f *fakeTask) TapSent(tapFor func(core.VertexID) operator.Tap) func() {
+	return f.Tap(core.VertexID{}, tapFor(core.VertexID{}))
+}
+
 func (f *fakeTask) Tap(_ core.VertexID, tap operator.Tap) func() {
 	for tap.Wants() {
 		tap.Take(&struct {

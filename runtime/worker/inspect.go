@@ -101,14 +101,26 @@ func tapTasks(ctx context.Context, d time.Duration, tasks map[core.ExecutionAtte
 	if in.GetLimit() <= 0 {
 		return nil, core.E("tap tasks", core.Invalid, "", errors.New("no record was asked for"))
 	}
-	target, err := core.VertexIDFromBytes(in.GetTarget()) // who asks names each edge
+	var op core.OperatorID
+	target, err := core.VertexIDFromBytes(in.GetTarget())
+	if len(in.GetOperator()) > 0 {
+		op, err = core.OperatorIDFromBytes(in.GetOperator())
+	}
 	if err != nil {
 		return nil, core.E("tap tasks", core.Invalid, "", err)
 	}
 	s := &sample{limit: min(int(in.GetLimit()), maxTapped), full: make(chan struct{})}
 	s.budget.Store(tapBegin)
 	for id, t := range tasks {
-		defer t.Tap(target, &tap{s, id.Subtask, target})()
+		tapFor := func(to core.VertexID) operator.Tap { return &tap{s, id.Subtask, to} }
+		switch {
+		case len(in.GetOperator()) > 0:
+			defer t.TapOperator(op, tapFor(id.Vertex))()
+		case in.GetAllTargets():
+			defer t.TapSent(tapFor)()
+		default:
+			defer t.Tap(target, tapFor(target))()
+		}
 	}
 	over := time.NewTimer(d)
 	defer over.Stop()
