@@ -59,7 +59,7 @@ var layers = map[string][]string{
 	"runtime/checkpoint/storage/all": {"core", "runtime/checkpoint/storage", "runtime/checkpoint/storage/s3", "runtime/checkpoint/storage/gs",
 		"runtime/checkpoint/storage/hdfs"},
 	"runtime/checkpoint/statefile": {"core", "graph/snapshot", "rpc/proto", "runtime/checkpoint/storage"},
-	"runtime/task": {"core", "graph", "graph/keyed", "graph/operator", "graph/snapshot", "internal/frame", "runtime/checkpoint", "runtime/checkpoint/statefile",
+	"runtime/task": {"internal/flowcontrol", "core", "graph", "graph/keyed", "graph/operator", "graph/snapshot", "internal/frame", "runtime/checkpoint", "runtime/checkpoint/statefile",
 		"runtime/checkpoint/storage", "runtime/network", "rpc/proto",
 		"internal/accumulators"},
 	"runtime/state/": {"core", "internal/state", "graph/codec", "graph/keyed", "graph/snapshot", "runtime/state/hashlog"},
@@ -70,7 +70,7 @@ var layers = map[string][]string{
 	"runtime/dispatcher": {"core", "graph", "rpc", "rpc/proto", "scheduler", "runtime/checkpoint", "runtime/checkpoint/storage",
 		"runtime/registry", "internal/jobcheck", "internal/jobmasterapi"},
 	"runtime/resourcemanager": {"core", "rpc", "rpc/proto", "slots", "runtime/driver"},
-	"runtime/jobmaster": {"core", "graph", "rpc", "rpc/proto", "scheduler", "slots", "runtime/checkpoint", "runtime/checkpoint/statefile",
+	"runtime/jobmaster": {"internal/flowcontrol", "core", "graph", "rpc", "rpc/proto", "scheduler", "slots", "runtime/checkpoint", "runtime/checkpoint/statefile",
 		"runtime/checkpoint/storage", "runtime/registry", "internal/jobmasterapi",
 		"internal/accumulators"},
 	"runtime/taskexecutor": {"core", "graph", "rpc", "rpc/proto", "slots", "runtime/checkpoint/storage", "runtime/registry", "runtime/worker"},
@@ -81,7 +81,7 @@ var layers = map[string][]string{
 		"runtime/checkpoint", "runtime/checkpoint/storage", "runtime/registry"},
 
 	"api": {},
-	"api/stream": {"core", "graph", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream/state", "rpc/proto", "internal/operators",
+	"api/stream": {"internal/flowcontrol", "core", "graph", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream/state", "rpc/proto", "internal/operators",
 		"internal/drops", "internal/sources",
 		"internal/accumulators"},
 	// Descriptors of state, which the functions of a program declare.
@@ -97,7 +97,7 @@ var layers = map[string][]string{
 		"runtime/state/pebble", "runtime/task", "runtime/worker",
 		"internal/drops", "internal/accumulators"},
 
-	"internal/operators": {"core", "graph/operator", "graph/snapshot", "internal/drops", "internal/records", "internal/state",
+	"internal/operators": {"internal/flowcontrol", "core", "graph/operator", "graph/snapshot", "internal/drops", "internal/records", "internal/state",
 		"api/stream/state"},
 
 	"formats":           {},
@@ -109,7 +109,7 @@ var layers = map[string][]string{
 	"connectors/file": {"formats/", "api/stream", "api/stream/state", "connectors/internal/", "internal/csvcodec", "internal/drops",
 		"internal/timetext", "runtime/checkpoint/storage"},
 	// Pipelines are a data plane of their own: frames and codecs are those of the other one.
-	"connectors/netty": {"core", "graph/codec", "graph/operator", "api/stream", "api/stream/state", "internal/certs", "internal/frame", "internal/rawio"},
+	"connectors/netty": {"internal/sharedregistry", "core", "graph/codec", "graph/operator", "api/stream", "api/stream/state", "internal/certs", "internal/frame", "internal/rawio"},
 	// Another store for topics, with its library.
 	"connectors/netty/zookeeper": {"core", "graph/operator", "api/stream", "connectors/netty"},
 	"web":                        {"core", "conf", "graph", "api/rest", "runtime/explain", "runtime/metrics", "runtime/metrics/jobs", "rpc", "rpc/proto", "scheduler", "runtime/blob", "runtime/registry", "internal/certs", "internal/landlock", "internal/rescale"},
@@ -128,6 +128,8 @@ var layers = map[string][]string{
 	"internal/accumulators": {"core", "graph", "rpc/proto"},
 	"internal/drops": {"core", "graph/operator",
 		"internal/accumulators"},
+
+	"internal/sharedregistry": {"core", "conf", "api/rest", "graph/operator", "internal/certs"},
 
 	// Kits that only tests import.
 	"internal/certs/certstest":          {"internal/certs"},
