@@ -18,11 +18,12 @@ import (
 //
 // One goroutine calls it. Every event costs at most vertices x parallelism, whatever the edges.
 type ExecutionGraph struct {
-	job     *graph.JobGraph
-	id      core.GraphID
-	restart restarter
-	full    bool                  // failover restarts all regions
-	runs    map[core.GraphID]bool // earlier ones of which attempts were taken over
+	job      *graph.JobGraph
+	id       core.GraphID
+	restart  restarter
+	failFast bool                  // Config.FailOnUserError
+	full     bool                  // failover restarts all regions
+	runs     map[core.GraphID]bool // earlier ones of which attempts were taken over
 
 	state    jobState
 	stamps   map[core.JobStatus]int64
@@ -70,7 +71,9 @@ type Config struct {
 	// exponential-delay and "region".
 	Restart  graph.RestartStrategy
 	Failover string
-	History  int // failures to keep, at least 1
+	// FailOnUserError makes errors in user code or data fail the job; the restart strategy handles all other failures.
+	FailOnUserError bool
+	History         int // failures to keep, at least 1
 	// RestoreAtOnce bounds how many subtasks read their state at the same time, so that the storage of checkpoints is not
 	// overrun after a great loss: regions beyond that wait until others run. A region with more is restored alone. 0: no
 	// bound. Restores says that the first attempts read state, too.
@@ -108,6 +111,7 @@ func New(cfg Config, now time.Time) (*ExecutionGraph, error) {
 		job:      job,
 		id:       cfg.Graph,
 		restart:  restart,
+		failFast: cfg.FailOnUserError,
 		full:     failover == "full",
 		runs:     map[core.GraphID]bool{},
 		stamps:   map[core.JobStatus]int64{core.JobInitializing: now.UnixMilli(), core.JobCreated: now.UnixMilli()},

@@ -130,6 +130,8 @@ func (s *script) makeJob(t *testing.T, d *datadriven.TestData) string {
 			r.Interval = dur
 		case "failover":
 			job.Config.Failover = v
+		case "fail-on-user-error":
+			cfg.FailOnUserError = v == "true"
 		case "restore-at-once":
 			cfg.RestoreAtOnce = n
 		default:

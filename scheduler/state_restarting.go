@@ -133,6 +133,8 @@ func (x *ExecutionGraph) restartable(f failed) bool {
 	switch f.info.Kind {
 	case core.Invalid.String():
 		return false
+	case core.UserCode.String(), core.TooLarge.String():
+		return !x.failFast
 	case core.NoResource.String():
 		return f.task == nil || f.task.region.ran
 	default:

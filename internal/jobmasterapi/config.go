@@ -27,6 +27,9 @@ type Config struct {
 
 	// Restart is the cluster's restart strategy for a job that sets none; zero: exponential-delay without limit.
 	Restart graph.RestartStrategy
+	// RestartIsDefault says that nobody configured Restart. A job without periodic checkpoints and without a strategy
+	// of its own then fails at the first error in user code or data, as in Flink.
+	RestartIsDefault bool
 	// Failover is the cluster's failover strategy for a job that sets none: "region" (default) or "full".
 	Failover string
 

@@ -203,6 +203,7 @@ func slotManagerConfig(c *conf.Config) slots.ManagerConfig {
 const reportInterval = 2 * time.Second
 
 func jobMasterConfig(c *conf.Config, log *slog.Logger, service rpc.Service, rm rpc.Address, job *graph.JobGraph) jobmaster.Config {
+	_, restartIsSet := conf.RestartStrategyType.Lookup(c)
 	return jobmaster.Config{
 		Job:                job,
 		Service:            service,
@@ -210,6 +211,7 @@ func jobMasterConfig(c *conf.Config, log *slog.Logger, service rpc.Service, rm r
 		ResourceManager:    func(context.Context) (rpc.Address, error) { return rm, nil },
 		BlobAddress:        service.Address(),
 		Restart:            graph.RestartStrategy(c.Restart()),
+		RestartIsDefault:   !restartIsSet,
 		Failover:           conf.JobManagerExecutionFailoverStrategy.Get(c),
 		SlotRequestTimeout: conf.SlotRequestTimeout.Get(c),
 		SlotIdleTimeout:    conf.SlotIdleTimeout.Get(c),

@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/rpc"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/scheduler"
 	"github.com/flink-go/flink-go/slots"
 )
@@ -92,6 +93,8 @@ func newJobMaster(cfg config) (*JobMaster, error) {
 	}
 	exec, err := scheduler.New(scheduler.Config{
 		Job: job, Graph: run, Restart: cfg.Restart, Failover: cfg.Failover, History: cfg.ExceptionHistory,
+		FailOnUserError: cfg.RestartIsDefault && job.Config.Restart.Type == "" &&
+			checkpoint.Merge(job.Config.Checkpointing, cfg.Checkpointing).Interval <= 0,
 		RestoreAtOnce: cfg.RestoreAtOnce, Restores: job.Restore.Path != "" || cfg.resume != nil || cfg.Recover != nil,
 		Ran: !cfg.trial && (cfg.Recover != nil || cfg.resume != nil),
 	}, time.Now())

@@ -48,7 +48,7 @@ func ask[T any](ctx context.Context, c *child, w *waiters[T], question *pb.ToWor
 	if len(*w) > 0 && c.ready {
 		if silent := time.Since((*w)[0].since); silent > c.l.cfg.Unresponsive {
 			c.mu.Unlock()
-			err := core.E("ask worker", core.UserCode, c.spec.Job.String(),
+			err := core.E("ask worker", core.Unavailable, c.spec.Job.String(),
 				fmt.Errorf("the worker has not answered for %s: its process is stopped or locked up", silent.Round(time.Second)))
 			c.Kill(err)
 			return zero, err
