@@ -141,9 +141,12 @@ func (m *JobManager) start(c *conf.Config, open OpenMember) error {
 	return nil
 }
 
-// restPorts are the ports to try for REST: of one of several JobManagers its own, if its peers name it.
+// restPorts are the ports to try for REST. Only rest.bind-port itself overrides the port of a peer: rest.port is shared
+// by all peers, and merely the default for those that name none.
 func restPorts(c *conf.Config) conf.Ports {
-	if _, set := conf.RestBindPort.Lookup(c); !set && c.HighlyAvailable() {
+	bindPort := conf.RestBindPort
+	bindPort.Else = nil
+	if _, set := bindPort.Lookup(c); !set && c.HighlyAvailable() {
 		if self, err := c.Self(); err == nil {
 			return onePort(self.REST)
 		}
