@@ -44,7 +44,8 @@ func stateFaults(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonResto
 	}
 	var faults []compat.State
 	for _, s := range report.States {
-		if s.Name != "" && (s.Outcome == compat.Refused || s.Outcome == compat.Dropped && !allowNonRestored) {
+		// Match reports operators that are gone.
+		if s.Outcome == compat.Refused || s.Outcome == compat.Dropped && s.Name != "" && !allowNonRestored {
 			faults = append(faults, s)
 		}
 	}

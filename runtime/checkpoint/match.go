@@ -28,6 +28,7 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 		}
 	}
 	var faults []error
+	regrouped := map[string]bool{} // IDs of the operators whose max parallelism has changed
 	fault := func(format string, args ...any) {
 		if len(faults) < maxFaults {
 			faults = append(faults, fmt.Errorf(format, args...))
@@ -49,6 +50,7 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 			case target == nil && !allowNonRestored:
 				fault("it has state of operator %s, which the job does not have; give an operator of the job that uid, or allow state that is not restored (--allowNonRestoredState)", operatorName(ref))
 			case target != nil && isKeyed && target.MaxParallelism != int(v.GetMaxParallelism()):
+				regrouped[id.String()] = true
 				fault("operator %s had max parallelism %d and now has %d, which keyed state cannot change: set it to %d",
 					operatorName(ref), v.GetMaxParallelism(), target.MaxParallelism, v.GetMaxParallelism())
 			case target != nil && job.Config.StateBackend == "hashmap" && onDisk(v, id):
@@ -74,8 +76,9 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 		return err
 	}
 	for _, s := range states {
-		switch s.Outcome {
-		case compat.Dropped:
+		switch {
+		case regrouped[s.ID]:
+		case s.Outcome == compat.Dropped:
 			fault("%v: the job does not declare it any more; declare it, or allow state that is not restored (--allowNonRestoredState)", s)
 		default:
 			fault("%v", s)
