@@ -124,6 +124,10 @@ var layers = map[string][]string{
 	"bench/compile":  {"api/job", "api/stream", "api/stream/window", "connectors/"},
 	"bench/pipeline": {"core", "api/job", "api/stream", "connectors/datagen", "connectors/netty", "test/chaos/machine"},
 
+	"bench/kafka":    {"api/job", "api/stream", "api/stream/window", "connectors/kafka", "formats/json", "test/kafka/server"},
+	"examples/kafka": {"api/job", "api/stream", "api/stream/window", "connectors/kafka", "formats", "formats/json"},
+	"test/kafka/":    {"api/job", "api/stream", "api/stream/state", "connectors/kafka", "formats", "internal/prereq"},
+
 	"internal/sources":      {"core", "graph/operator", "graph/snapshot", "rpc/proto", "internal/operators"},
 	"internal/accumulators": {"core", "graph", "rpc/proto"},
 	"internal/drops": {"core", "graph/operator",
@@ -136,6 +140,7 @@ var layers = map[string][]string{
 	"graph/keyed/keyedtest":             {"core", "graph/codec", "graph/keyed", "graph/snapshot"},
 	"runtime/registry/registrytest":     {"core", "rpc/proto", "runtime/registry"},
 	"connectors/netty/registertest":     {"core", "connectors/netty"},
+	"connectors/connectortest":          {"api/stream", "connectors/internal/connectortest", "graph/operator", "graph/snapshot"},
 	"connectors/internal/connectortest": {"core", "graph", "graph/operator", "graph/snapshot", "rpc/proto", "api/stream"},
 	"internal/sim": {"core", "graph", "graph/operator", "rpc", "rpc/proto", "scheduler", "slots", "runtime/checkpoint", "runtime/checkpoint/storage", "runtime/dispatcher", "runtime/jobmaster",
 		"runtime/registry", "runtime/resourcemanager", "runtime/taskexecutor", "runtime/worker"},

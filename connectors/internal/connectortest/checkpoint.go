@@ -74,6 +74,7 @@ func (w *Writing[T]) do(f func() error) error {
 func (w *Writing[T]) Snapshot(id int64, kind operator.BarrierKind) (*snapshot.Memory, error) {
 	m := &snapshot.Memory{Subtask: w.ctx.Subtask}
 	err := w.do(func() error {
+		w.inst.Lifecycle.(operator.Forwarder).BeforeBarrier()
 		return w.inst.Lifecycle.(operator.Snapshotter).Snapshot(m, &operator.Barrier{ID: id, Kind: kind})
 	})
 	if err != nil {
