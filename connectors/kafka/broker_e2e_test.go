@@ -1,0 +1,64 @@
+//go:build e2e
+
+package kafka
+
+import (
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/flink-go/flink-go/formats"
+	"github.com/flink-go/flink-go/test/kafka/server"
+)
+
+var realBroker server.Server
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	if err := realBroker.Stop(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+func newBroker(t *testing.T) *broker {
+	return connectTo(t, Cluster{Brokers: []string{realBroker.Need(t)}})
+}
+
+func TestSASLOnARealBroker(t *testing.T) {
+	b := newBroker(t)
+	for _, mechanism := range []Mechanism{Plain, ScramSHA512} {
+		cluster := Cluster{Brokers: []string{realBroker.SASLAddress()}, SASL: &SASL{Mechanism: mechanism, User: "alice"}}
+		checkPassword(t, b, cluster, "alice-secret")
+	}
+}
+
+// Kafka's console producer and the sink must put each key into the same partition.
+func TestKeysArePartitionedAsInJava(t *testing.T) {
+	b := newBroker(t)
+	java, ours := b.topic(7), b.topic(7)
+	var messages []Message[string, string]
+	input := ""
+	for i := range 300 {
+		key := fmt.Sprint("user-", i*i*i)
+		messages, input = append(messages, Message[string, string]{Key: key, Value: "v"}), input+key+"\tv\n"
+	}
+	_, err := realBroker.Java(input, "org.apache.kafka.tools.ConsoleProducer", "--bootstrap-server", realBroker.Need(t),
+		"--topic", java, "--property", "parse.key=true")
+	must(t, err)
+	must(t, writeAll(t, WriteMessages(SinkConfig{Cluster: b.Cluster, Topic: ours}, formats.Text(), formats.Text()), messages...))
+	partitions := map[string]int32{}
+	for _, r := range b.records(java) {
+		partitions[string(r.Key)] = r.Partition
+	}
+	records := b.records(ours)
+	if len(records) != len(messages) || len(partitions) != len(messages) {
+		t.Fatalf("%d and %d records of %d", len(records), len(partitions), len(messages))
+	}
+	for _, r := range records {
+		if want := partitions[string(r.Key)]; r.Partition != want {
+			t.Errorf("key %s is in partition %d, with Java in %d", r.Key, r.Partition, want)
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/graph/operator"
+)
+
+// lastCommitTimeout is how long a subtask that ends waits for its last commit.
+const lastCommitTimeout = 10 * time.Second
+
+// committer commits the offsets of completed checkpoints to a consumer group, asynchronously. A failed commit is only
+// logged, because restores do not use these offsets. Its methods run on the task's goroutine.
+type committer struct {
+	task   *stream.RuntimeContext
+	client *kgo.Client
+	group  string // "": nothing is committed
+
+	tracked   []*partition // including those that have ended
+	pending   map[int64]offsets
+	completed offsets
+
+	next              chan offsets // holds the latest only
+	done              chan struct{}
+	cancel            context.CancelFunc
+	succeeded, failed atomic.Int64
+}
+
+type offsets map[*partition]position
+
+func newCommitter(task *stream.RuntimeContext, client *kgo.Client, group string, metrics operator.MetricGroup) *committer {
+	if group != "" && !task.Checkpointing() && task.SubtaskIndex() == 0 {
+		task.Log().Warn("Kafka offsets are committed when a checkpoint completes, and checkpointing is off", "group", group)
+	}
+	c := &committer{
+		task: task, client: client, group: group, pending: map[int64]offsets{},
+		next: make(chan offsets, 1), done: make(chan struct{}),
+	}
+	metrics.Gauge("commitsSucceeded", func() float64 { return float64(c.succeeded.Load()) })
+	metrics.Gauge("commitsFailed", func() float64 { return float64(c.failed.Load()) })
+	ctx, cancel := context.WithCancel(context.WithoutCancel(task.Context()))
+	c.cancel = cancel
+	go c.run(ctx)
+	return c
+}
+
+func (c *committer) track(p *partition) {
+	if c.group != "" {
+		c.tracked = append(c.tracked, p)
+	}
+}
+
+func (c *committer) current() offsets {
+	current := offsets{}
+	for _, p := range c.tracked {
+		if p.offset.Store(p.position.Offset); p.position.Offset >= 0 {
+			current[p] = p.position
+		}
+	}
+	return current
+}
+
+// SnapshotState implements stream.CheckpointedFunction.
+func (c *committer) SnapshotState(ctx *stream.SnapshotContext) error {
+	const maxPending = 100 // the notices of aborted checkpoints may be lost
+	if c.pending[ctx.CheckpointID()] = c.current(); len(c.pending) > maxPending {
+		delete(c.pending, slices.Min(slices.Collect(maps.Keys(c.pending))))
+	}
+	return nil
+}
+
+// NotifyCheckpointComplete implements stream.CheckpointListener.
+func (c *committer) NotifyCheckpointComplete(checkpoint int64) error {
+	if covered := c.pending[checkpoint]; len(covered) > 0 {
+		c.completed = covered
+		select {
+		case <-c.next:
+		default:
+		}
+		c.next <- covered
+	}
+	maps.DeleteFunc(c.pending, func(id int64, _ offsets) bool { return id <= checkpoint })
+	return nil
+}
+
+// Unfinished makes a bounded source wait for the checkpoint that commits its last offsets.
+func (c *committer) Unfinished() bool { return !maps.Equal(c.current(), c.completed) }
+
+func (c *committer) close() {
+	close(c.next)
+	timeout := lastCommitTimeout
+	if c.task.Context().Err() != nil { // a restart must not wait for an unreachable broker
+		timeout = time.Second
+	}
+	defer time.AfterFunc(timeout, c.cancel).Stop()
+	<-c.done
+	c.cancel()
+}
+
+func (c *committer) run(ctx context.Context) {
+	defer close(c.done)
+	var warned time.Time
+	for covered := range c.next {
+		if err := persist(ctx, func(ctx context.Context) error { return c.commit(ctx, covered) }); err != nil {
+			if c.failed.Add(1); time.Since(warned) > warnInterval {
+				warned = time.Now()
+				c.task.Log().Warn("Kafka offsets were not committed; the group must have no active members",
+					"group", c.group, "error", err)
+			}
+			continue
+		}
+		c.succeeded.Add(1)
+		for p, at := range covered {
+			p.committed.Store(at.Offset)
+		}
+	}
+}
+
+func (c *committer) commit(ctx context.Context, covered offsets) error {
+	topics := map[string][]kmsg.OffsetCommitRequestTopicPartition{}
+	for p, at := range covered {
+		entry := kmsg.NewOffsetCommitRequestTopicPartition()
+		entry.Partition, entry.Offset = p.Number, at.Offset
+		topics[p.Topic] = append(topics[p.Topic], entry)
+	}
+	request := kmsg.NewPtrOffsetCommitRequest()
+	request.Group = c.group
+	for topic, partitions := range topics {
+		request.Topics = append(request.Topics, kmsg.OffsetCommitRequestTopic{Topic: topic, Partitions: partitions})
+	}
+	response, err := request.RequestWith(ctx, c.client)
+	if err != nil {
+		return err
+	}
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			if e := kerr.ErrorForCode(p.ErrorCode); !isAny(e, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID) {
+				err = cmp.Or(err, e) // a deleted topic is the monitor's concern
+			}
+		}
+	}
+	return err
+}

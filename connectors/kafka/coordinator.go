@@ -1,0 +1,187 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flink-go/flink-go/api/stream"
+)
+
+// identity names one transaction: no two of a sink have the same epoch of a producer.
+type identity struct {
+	ID       string `json:"id"`
+	Producer int64  `json:"producer"`
+	Epoch    int16  `json:"epoch"`
+}
+
+// unclaimed is an identity with which bump succeeds whoever holds the ID.
+func unclaimed(id string) identity { return identity{id, -1, -1} }
+
+// witness is a record of a transaction. The marker that follows it in the log tells the outcome.
+type witness struct {
+	Partition
+	Offset int64 `json:"offset"`
+}
+
+// States of a transactional ID.
+const (
+	stateOpen       = "Ongoing"
+	stateCommitting = "PrepareCommit"
+	stateAborting   = "PrepareAbort"
+)
+
+func isFenced(err error) bool {
+	return isAny(err, kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidTxnState, kerr.InvalidProducerIDMapping)
+}
+
+// coordinator makes requests to the brokers' transaction coordinators, and retries them.
+type coordinator struct {
+	client  *kgo.Client
+	timeout time.Duration // of transactions
+}
+
+// bump takes the next epoch of an ID, and aborts its open transaction. It fails if from is claimed and out of date.
+func (c coordinator) bump(ctx context.Context, from identity) (next identity, err error) {
+	request := kmsg.NewPtrInitProducerIDRequest()
+	request.TransactionalID, request.ProducerID, request.ProducerEpoch = &from.ID, from.Producer, from.Epoch
+	request.TransactionTimeoutMillis = int32(c.timeout.Milliseconds())
+	err = persist(ctx, func(ctx context.Context) error {
+		response, err := request.RequestWith(ctx, c.client)
+		if err != nil {
+			return err
+		}
+		next = identity{from.ID, response.ProducerID, response.ProducerEpoch}
+		return kerr.ErrorForCode(response.ErrorCode)
+	})
+	if errors.Is(err, kerr.InvalidTransactionTimeout) {
+		err = stream.Permanent(fmt.Errorf("TransactionTimeout %v exceeds the brokers' transaction.max.timeout.ms: "+
+			"lower the one or raise the other: %w", c.timeout, err))
+	}
+	return next, err
+}
+
+// list returns the transactional IDs that the client may describe.
+func (c coordinator) list(ctx context.Context) (ids []string, err error) {
+	err = persist(ctx, func(ctx context.Context) error {
+		response, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, c.client)
+		if err != nil {
+			return err
+		}
+		ids = nil
+		for _, t := range response.TransactionStates {
+			ids = append(ids, t.TransactionalID)
+		}
+		return kerr.ErrorForCode(response.ErrorCode)
+	})
+	return ids, err
+}
+
+// describe returns the holder and the state of an ID. The state is empty if the ID is unknown.
+func (c coordinator) describe(ctx context.Context, id string) (holder identity, state string, err error) {
+	err = persist(ctx, func(ctx context.Context) error {
+		request := kmsg.NewPtrDescribeTransactionsRequest()
+		request.TransactionalIDs = []string{id}
+		response, err := request.RequestWith(ctx, c.client)
+		if err != nil {
+			return err
+		}
+		if len(response.TransactionStates) != 1 {
+			return errors.New("the coordinator did not describe the transaction")
+		}
+		t := response.TransactionStates[0]
+		if t.ErrorCode == kerr.TransactionalIDNotFound.Code {
+			return nil
+		}
+		holder, state = identity{id, t.ProducerID, t.ProducerEpoch}, t.State
+		return kerr.ErrorForCode(t.ErrorCode)
+	})
+	return holder, state, err
+}
+
+func (c coordinator) isOpen(ctx context.Context, t identity) (bool, error) {
+	holder, state, err := c.describe(ctx, t.ID)
+	return holder == t && state == stateOpen, err
+}
+
+// end commits or aborts a transaction. It may be repeated until the ID gets a new epoch.
+func (c coordinator) end(ctx context.Context, t identity, commit bool) error {
+	request := kmsg.NewPtrEndTxnRequest()
+	request.TransactionalID, request.ProducerID, request.ProducerEpoch, request.Commit = t.ID, t.Producer, t.Epoch, commit
+	return persist(ctx, func(ctx context.Context) error {
+		response, err := request.RequestWith(ctx, c.client)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(response.ErrorCode)
+	})
+}
+
+// commit commits a transaction, or proves that it was committed before. The coordinator refuses a committed transaction
+// whose ID was reused or has expired with the same errors as an aborted one, so the log has to decide.
+func (c coordinator) commit(ctx context.Context, t prepared) error {
+	refusal := c.end(ctx, t.identity, true)
+	if !isFenced(refusal) {
+		return refusal
+	}
+	var committed bool
+	err := persist(ctx, func(ctx context.Context) (err error) {
+		committed, err = c.readOutcome(ctx, t)
+		return err
+	})
+	const remedy = "restore an earlier checkpoint, or set IgnoreLostTransactions to continue without its records"
+	switch {
+	case committed:
+		return nil
+	case err == nil:
+		err = fmt.Errorf("%w: transaction %s was aborted, because it exceeded TransactionTimeout or another job took "+
+			"its TransactionalIDPrefix; %s", ErrDataLoss, t.ID, remedy)
+	case isTransient(err):
+		return fmt.Errorf("read the outcome of transaction %s: %w", t.ID, err)
+	default:
+		err = fmt.Errorf("possible %w: transaction %s cannot be committed (%w), and %v does not show that it was (%w); %s",
+			ErrDataLoss, t.ID, refusal, t.Last.Partition, err, remedy)
+	}
+	return stream.Permanent(err)
+}
+
+var errNoMarker = stream.Permanent(errors.New("its commit or abort marker is gone"))
+
+// readOutcome finds the marker of a finished transaction: the first one of its producer after its last record.
+func (c coordinator) readOutcome(ctx context.Context, t prepared) (committed bool, err error) {
+	holder, state, err := c.describe(ctx, t.ID)
+	if err != nil {
+		return false, err
+	}
+	if (state == stateCommitting || state == stateAborting) && holder.Producer == t.Producer && holder.Epoch <= t.Epoch+1 {
+		return false, kerr.ConcurrentTransactions // the marker is being written
+	}
+	if t.Last.Topic == "" {
+		return false, errNoMarker
+	}
+	for offset := t.Last.Offset; ; {
+		fetched, next, err := fetchOnce(ctx, c.client, t.Last.Partition, offset, readUncommitted)
+		if err != nil || next == offset {
+			return false, cmp.Or(err, errNoMarker)
+		}
+		for _, r := range fetched.Records {
+			if !r.Attrs.IsControl() || r.ProducerID != t.Producer {
+				continue
+			}
+			const commitMarker = "\x00\x00\x00\x01" // version 0, type 1
+			committed = string(r.Key) == commitMarker
+			// The coordinator aborts with the next epoch. Any other marker is of a later transaction.
+			if r.ProducerEpoch == t.Epoch || r.ProducerEpoch == t.Epoch+1 && !committed {
+				return committed, nil
+			}
+			return false, errNoMarker
+		}
+		offset = next
+	}
+}

@@ -1,0 +1,133 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/retry"
+)
+
+const (
+	defaultDiscoveryInterval = 30 * time.Second
+	// unbounded is the stop offset of a split that never ends.
+	unbounded = math.MaxInt64
+)
+
+// splitData is the stream.Split.Data of a partition. Checkpoints store it.
+type splitData struct {
+	Partition
+	Start int64 `json:"start"` // logStart: the earliest offset when reading begins
+	Stop  int64 `json:"stop"`
+}
+
+// startedState is the discovery state once SourceConfig.Start has been applied.
+const startedState = "started"
+
+// enumerate implements stream.Source.Enumerate.
+func (c *SourceConfig) enumerate(ctx *stream.RuntimeContext, found func(...stream.Split)) error {
+	client, err := c.Cluster.connect(ctx.Context(), nil)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for started := ctx.DiscoveryState() != nil; ; started = true {
+		var splits []stream.Split
+		err := persist(ctx.Context(), func(life context.Context) (err error) {
+			splits, err = c.discover(life, client, started)
+			return err
+		})
+		switch {
+		case ctx.Context().Err() != nil:
+			return context.Cause(ctx.Context())
+		case err != nil && (!started || !isTransient(err)):
+			return permanentAtStart(ctx, c.Cluster.explain(err))
+		case err != nil:
+			ctx.Log().Warn("Kafka partition discovery failed and will be repeated", "error", c.Cluster.explain(err))
+		case len(splits) == 0 && c.bounded():
+			return stream.Permanent(c.Cluster.explain(fmt.Errorf("no topic matches the Pattern %q", c.Pattern)))
+		case c.bounded():
+			found(splits...)
+			return nil
+		default:
+			if len(splits) == 0 && !started {
+				ctx.Log().Warn("no Kafka topic matches the pattern yet", "pattern", c.Pattern)
+			}
+			found(splits...)
+			ctx.SetDiscoveryState([]byte(startedState))
+		}
+		if err := retry.Sleep(ctx.Context(), cmp.Or(c.DiscoveryInterval, defaultDiscoveryInterval)); err != nil {
+			return err
+		}
+	}
+}
+
+// discover returns a split for each partition. The runtime drops those that it knows.
+func (c *SourceConfig) discover(ctx context.Context, client *kgo.Client, started bool) ([]stream.Split, error) {
+	partitions, err := c.listPartitions(ctx, client)
+	if err != nil || len(partitions) == 0 {
+		return nil, err
+	}
+	var starts, stops, ends map[Partition]int64
+	if !started {
+		if starts, err = c.Start.resolve(ctx, client, c, partitions); err != nil {
+			return nil, fmt.Errorf("find the start offsets: %w", err)
+		}
+	}
+	if c.bounded() {
+		if ends, err = Latest().resolve(ctx, client, c, partitions); err == nil {
+			stops, err = c.Stop.resolve(ctx, client, c, partitions)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("find the stop offsets: %w", err)
+		}
+	}
+	var splits []stream.Split
+	for _, p := range partitions {
+		data, err := json.Marshal(splitData{p, lookup(starts, p, logStart), lookup(stops, p, lookup(ends, p, unbounded))})
+		if err != nil {
+			return nil, err
+		}
+		splits = append(splits, stream.Split{ID: fmt.Sprintf("%s/%d", p.Topic, p.Number), Data: data})
+	}
+	return splits, nil
+}
+
+func lookup(offsets map[Partition]int64, p Partition, otherwise int64) int64 {
+	if offset, ok := offsets[p]; ok {
+		return offset
+	}
+	return otherwise
+}
+
+// listPartitions returns the partitions in a fixed order, which spreads those of each topic over the subtasks.
+func (c *SourceConfig) listPartitions(ctx context.Context, client *kgo.Client) (partitions []Partition, _ error) {
+	names := slices.Compact(slices.Sorted(slices.Values(c.Topics)))
+	topics, err := describeTopics(ctx, client, names)
+	if err != nil {
+		return nil, err
+	}
+	if c.Pattern != "" {
+		subscribed := c.subscription()
+		names = slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), func(name string) bool {
+			return topics[name].IsInternal || !subscribed(name)
+		})
+	}
+	for _, name := range names {
+		if err := topicError(name, topics[name]); err != nil {
+			return nil, err
+		}
+		for number := range int32(len(topics[name].Partitions)) {
+			partitions = append(partitions, Partition{name, number})
+		}
+	}
+	return partitions, nil
+}

@@ -1,0 +1,86 @@
+package kafka
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/retry"
+)
+
+// ErrDataLoss is wrapped by the errors that report lost records: offsets that retention has deleted, and transactions
+// that the broker has aborted although a checkpoint covers them.
+var ErrDataLoss = errors.New("data loss")
+
+var errNoTopic = errors.New("does not exist: create it or correct its name")
+
+const (
+	// requestTimeout bounds the client's own retries of one request.
+	requestTimeout = 5 * time.Second
+	// patience is how long a step is retried before it fails the attempt.
+	patience = 30 * time.Second
+	// topicDelay is how long a new topic may take to become known to all brokers.
+	topicDelay = 3 * time.Second
+)
+
+func backoff(tries int) time.Duration { return retry.Delay(20*time.Millisecond, time.Second, tries) }
+
+func isAny(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
+}
+
+func isAuthentication(err error) bool {
+	return isAny(err, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState)
+}
+
+func isDenied(err error) bool {
+	return isAny(err, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+		kerr.TransactionalIDAuthorizationFailed)
+}
+
+func isMisconfigured(err error) bool {
+	return isAuthentication(err) || isDenied(err) || errors.Is(err, errNoTopic) ||
+		errors.As(err, new(*tls.CertificateVerificationError))
+}
+
+// isTransient tells whether waiting may cure an error. Network errors count, whatever their kind.
+func isTransient(err error) bool {
+	if e, ok := errors.AsType[*kerr.Error](err); ok {
+		return e.Retriable || errors.Is(e, kerr.ConcurrentTransactions)
+	}
+	return !isMisconfigured(err) && !stream.IsPermanent(err)
+}
+
+// permanentAtStart makes a wrong configuration fail a new job at once. A job that has run before restarts instead,
+// because its surroundings have changed and may be repaired.
+func permanentAtStart(ctx *stream.RuntimeContext, err error) error {
+	if _, restored := ctx.RestoredCheckpoint(); !restored && isMisconfigured(err) {
+		return stream.Permanent(err)
+	}
+	return err
+}
+
+// persist calls step until it succeeds, fails for good, or patience runs out.
+func persist(ctx context.Context, step func(context.Context) error) error {
+	start := time.Now()
+	for tries := 0; ; tries++ {
+		err := step(ctx)
+		limit := patience
+		if errors.Is(err, errNoTopic) {
+			limit = topicDelay
+		} else if err == nil || !isTransient(err) {
+			return err
+		}
+		if time.Since(start) > limit {
+			return err
+		}
+		if err := retry.Sleep(ctx, backoff(tries)); err != nil {
+			return err
+		}
+	}
+}

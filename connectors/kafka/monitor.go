@@ -1,0 +1,253 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// sampleInterval is the time between two requests for end offsets.
+	sampleInterval = time.Second
+	// staleAfter is the age at which end offsets no longer prove that a partition is idle.
+	staleAfter = 2 * sampleInterval
+	// deletedAfter is how long a topic must be missing to count as deleted.
+	deletedAfter = 5 * time.Second
+	// warnInterval is the least time between two warnings about an outage.
+	warnInterval = time.Minute
+)
+
+// monitor assigns partitions to the client and keeps their end offsets up to date. The client reports neither empty
+// fetches nor outages, so only this tells an idle partition from an unreachable one.
+func (c *consumer) monitor(ctx context.Context) {
+	ticker := time.NewTicker(sampleInterval)
+	defer ticker.Stop()
+	stale := time.AfterFunc(staleAfter, func() { c.noteEnds(nil) })
+	defer stale.Stop()
+	var warned time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		case <-c.changed:
+		}
+		switch err := c.sample(ctx, stale); {
+		case err == nil || ctx.Err() != nil:
+		case !isTransient(err):
+			c.fail(err)
+		case time.Since(warned) > warnInterval:
+			warned = time.Now()
+			c.task.Log().Warn("Kafka partitions are unreachable and hold back the watermark",
+				"error", c.config.Cluster.explain(err))
+		}
+	}
+}
+
+func (c *consumer) sample(ctx context.Context, stale *time.Timer) error {
+	existing, topicIDs, err := c.checkTopics(ctx)
+	if err != nil {
+		c.noteEnds(nil)
+		return err
+	}
+	ends, endErr := listOffsets(ctx, c.client, existing, logEnd, readUncommitted)
+	stale.Reset(staleAfter)
+	c.noteEnds(ends)
+	if err := c.assign(ctx, ends, topicIDs); err != nil {
+		return err
+	}
+	return cmp.Or(endErr, c.skipGaps(ctx))
+}
+
+// pick returns the partitions for which keep, called under the lock, is true.
+func (c *consumer) pick(keep func(*partition) bool) (picked []Partition) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, p := range c.partitions {
+		if keep(p) {
+			picked = append(picked, name)
+		}
+	}
+	return picked
+}
+
+// checkTopics returns the subscribed partitions whose topics exist, and the IDs of these topics.
+func (c *consumer) checkTopics(ctx context.Context) (existing []Partition, ids map[string]string, err error) {
+	requested := byTopic(c.pick(func(p *partition) bool { return c.subscribed(p.Topic) }))
+	if len(requested) == 0 {
+		return nil, nil, nil
+	}
+	topics, err := describeTopics(ctx, c.client, slices.Collect(maps.Keys(requested)))
+	if err != nil {
+		return nil, nil, err
+	}
+	ids = map[string]string{}
+	existing = c.pick(func(p *partition) bool {
+		if requested[p.Topic] == nil {
+			return false
+		}
+		exists, topicErr := c.checkTopic(p, topics[p.Topic])
+		if err = cmp.Or(err, topicErr); exists {
+			ids[p.Topic] = topicID(topics[p.Topic])
+		}
+		return exists
+	})
+	return existing, ids, err
+}
+
+func topicID(t *kmsg.MetadataResponseTopic) string {
+	if t.TopicID == [16]byte{} {
+		return ""
+	}
+	return hex.EncodeToString(t.TopicID[:])
+}
+
+func isOtherTopic(was, is string) bool { return was != "" && is != "" && was != is }
+
+// checkTopic notices that the topic of a partition was deleted or replaced. The lock is held.
+func (c *consumer) checkTopic(p *partition, t *kmsg.MetadataResponseTopic) (exists bool, err error) {
+	if err = topicError(p.Topic, t); err == nil && int(p.Number) >= len(t.Partitions) {
+		err = fmt.Errorf("%v %w", p.Partition, errNoTopic)
+	}
+	if !errors.Is(err, errNoTopic) {
+		p.missingSince, p.dormant = time.Time{}, false
+		if err == nil && isOtherTopic(p.fetched.TopicID, topicID(t)) {
+			p.unassign()
+		}
+		return err == nil, err
+	}
+	if p.missingSince.IsZero() {
+		p.missingSince = time.Now()
+	}
+	switch {
+	case p.dormant || time.Since(p.missingSince) < deletedAfter:
+	case c.config.Pattern == "" || c.config.bounded():
+		return false, err
+	default:
+		c.task.Log().Warn("a Kafka topic that matched the pattern was deleted", "partition", p.Partition)
+		p.unassign()
+		p.dormant = true
+		p.wake()
+	}
+	return false, nil
+}
+
+// noteEnds stores end offsets. Partitions without one are unreachable.
+func (c *consumer) noteEnds(ends map[Partition]int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, p := range c.partitions {
+		end, reachable := ends[name]
+		changed := reachable != p.reachable
+		if p.reachable = reachable; reachable && p.end.Swap(end) != end || changed {
+			p.wake()
+		}
+	}
+}
+
+// assign lets the client fetch the reachable partitions that it does not fetch yet.
+func (c *consumer) assign(ctx context.Context, ends map[Partition]int64, topicIDs map[string]string) error {
+	waiting := c.pick(func(p *partition) bool {
+		_, reachable := ends[p.Partition]
+		return reachable && !p.assigned && p.fetched.Offset < p.stop
+	})
+	starts, listErr := listOffsets(ctx, c.client, waiting, logStart, readUncommitted)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	offsets := map[string]map[int32]kgo.Offset{}
+	for name, start := range starts {
+		p := c.partitions[name]
+		if p == nil {
+			continue
+		}
+		if isOtherTopic(p.fetched.TopicID, topicIDs[name.Topic]) {
+			c.forgetTopic(name.Topic, topicIDs[name.Topic])
+		}
+		if ready, err := c.seek(p, position{start, topicIDs[name.Topic]}, ends[name]); err != nil {
+			return err
+		} else if !ready {
+			continue
+		}
+		if offsets[name.Topic] == nil {
+			offsets[name.Topic] = map[int32]kgo.Offset{}
+		}
+		offsets[name.Topic][name.Number] = kgo.NewOffset().At(p.fetched.Offset)
+		p.assigned, p.sampled = true, -1
+	}
+	c.client.AddConsumePartitions(offsets)
+	return listErr
+}
+
+// forgetTopic makes the client drop a topic that was replaced, unless it fetches the new one already. The lock is held.
+func (c *consumer) forgetTopic(topic, newID string) {
+	for _, p := range c.partitions {
+		if p.Topic == topic && p.assigned && p.fetched.TopicID == newID {
+			return
+		}
+	}
+	c.client.PurgeTopicsFromConsuming(topic)
+}
+
+// seek checks that the position of a partition is within its log, which reaches from start to end. The lock is held.
+func (c *consumer) seek(p *partition, start position, end int64) (ready bool, err error) {
+	at, replaced := p.fetched.Offset, isOtherTopic(p.fetched.TopicID, start.TopicID)
+	if at > end && !replaced && p.sampled != at {
+		p.sampled = at // end may have been listed before the position was reached: look once more
+		return false, nil
+	}
+	switch {
+	case at == logStart, replaced && c.config.Pattern != "":
+		p.push(chunk{after: start})
+	case replaced:
+		err = c.lose(p, start, 0, fmt.Errorf(
+			"topic %s was deleted and created again, or is in another cluster, so unread records may be lost", p.Topic))
+	case at < start.Offset:
+		missing := min(start.Offset, p.stop) - at
+		err = c.lose(p, start, missing, fmt.Errorf(
+			"%v: offsets %d to %d were deleted before they were read, probably by retention", p.Partition, at, at+missing-1))
+	case at > end:
+		err = c.lose(p, position{end, start.TopicID}, 0, fmt.Errorf(
+			"%v ends at offset %d, so the records up to offset %d do not exist", p.Partition, end, at))
+	default:
+		p.push(chunk{after: position{at, start.TopicID}})
+	}
+	return err == nil, err
+}
+
+// skipGaps advances stalled partitions over offsets that have no records to deliver, because they were compacted or
+// aborted. The client skips them silently, so such a partition would neither become idle nor reach its stop offset.
+func (c *consumer) skipGaps(ctx context.Context) error {
+	from := map[Partition]int64{}
+	stalled := c.pick(func(p *partition) bool {
+		if !p.assigned {
+			return false
+		}
+		before := p.sampled
+		p.sampled, from[p.Partition] = p.fetched.Offset, p.fetched.Offset
+		return c.polling && p.reachable && len(p.queue) == 0 && before == p.sampled && before < p.end.Load()
+	})
+	readable, err := listOffsets(ctx, c.client, stalled, logEnd, c.config.isolation())
+	for name, end := range readable {
+		if from[name] >= end {
+			continue
+		}
+		fetched, next, err := fetchOnce(ctx, c.client, name, from[name], c.config.isolation())
+		if err != nil || len(fetched.Records) > 0 || next <= from[name] {
+			continue // the client's own fetch meets the same error or records
+		}
+		c.mu.Lock()
+		if p := c.partitions[name]; p != nil && p.assigned && p.fetched.Offset == from[name] {
+			p.push(chunk{after: position{next, p.fetched.TopicID}})
+		}
+		c.mu.Unlock()
+	}
+	return err
+}

@@ -1,0 +1,216 @@
+package kafka
+
+import (
+	"encoding/json"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/graph/operator"
+)
+
+// position is the stream.Split.Position of a partition. Checkpoints store it.
+type position struct {
+	Offset int64 `json:"offset"` // of the next record, or logStart
+	// TopicID tells a topic from a later one of the same name. It is empty if unknown.
+	TopicID string `json:"topicId,omitempty"`
+}
+
+// chunk is a step forward in a partition: fetched records, or a jump over offsets that have none.
+type chunk struct {
+	records []*kgo.Record
+	after   position
+	lost    error // why records before it are skipped; nil: none are
+	missing int64 // how many, 0: unknown
+}
+
+// partition is the reader of one split, without the record type.
+type partition struct {
+	Partition
+	consumer *consumer
+	stop     int64
+	metrics  operator.MetricGroup
+
+	// Owned by the task:
+	position position
+	current  chunk
+	read     int // of current.records
+
+	// Guarded by consumer.mu:
+	queue     []chunk
+	fetched   position // after the queue
+	assigned  bool     // the client fetches it
+	dormant   bool     // the topic is deleted or no longer subscribed
+	paused    bool     // by watermark alignment
+	suspended bool     // in the client, because it is paused and its queue is full
+	reachable bool     // end is recent
+	wake      func()
+
+	// Owned by the monitor:
+	sampled      int64 // fetched.Offset at the previous sample
+	missingSince time.Time
+
+	// For gauges:
+	offset, end, committed atomic.Int64
+}
+
+// nextRecord returns the next record, or nil and the reason. The record is valid until the next call.
+func (p *partition) nextRecord() (*kgo.Record, stream.Status) {
+	for {
+		if p.read == len(p.current.records) {
+			if status := p.advance(); status != stream.Record {
+				return nil, status
+			}
+			continue
+		}
+		r := p.current.records[p.read]
+		if r.Offset >= p.stop {
+			p.position.Offset = p.stop
+			return nil, stream.End
+		}
+		p.read++
+		p.position.Offset = r.Offset + 1
+		switch {
+		case r.Attrs.IsControl():
+		case r.Value == nil && p.consumer.skippedTombstones != nil:
+			p.consumer.skippedTombstones.Add(1)
+		default:
+			return r, stream.Record
+		}
+	}
+}
+
+// advance moves on to the next chunk.
+func (p *partition) advance() stream.Status {
+	for _, r := range p.current.records {
+		r.Recycle()
+	}
+	p.current, p.read = chunk{}, 0
+	p.offset.Store(p.position.Offset)
+	if p.position.Offset >= p.stop {
+		return stream.End
+	}
+	next, status := p.take()
+	if status != stream.Record {
+		return status
+	}
+	if next.lost != nil {
+		p.consumer.task.ReportMissing(next.missing, next.lost)
+	}
+	if p.current = next; len(next.records) == 0 {
+		p.position = position{min(next.after.Offset, p.stop), next.after.TopicID}
+	}
+	return stream.Record
+}
+
+// take returns the first chunk of the queue. Without one, the partition is idle only if it is known to have no more
+// records, not even in an open transaction.
+func (p *partition) take() (chunk, stream.Status) {
+	c := p.consumer
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case len(p.queue) > 0:
+	case p.dormant && p.stop != unbounded:
+		return chunk{}, stream.End
+	case p.dormant, p.reachable && p.assigned && p.fetched.Offset >= p.end.Load():
+		return chunk{}, stream.Idle
+	default:
+		return chunk{}, stream.Waiting
+	}
+	next := p.queue[0]
+	p.queue[0] = chunk{}
+	if p.queue = p.queue[1:]; len(p.queue) == 0 {
+		c.room.Signal()
+	}
+	p.regulate()
+	return next, stream.Record
+}
+
+// push appends to the queue. The lock is held.
+func (p *partition) push(c chunk) {
+	p.queue, p.fetched = append(p.queue, c), c.after
+	p.regulate()
+	p.wake()
+}
+
+// regulate stops fetching while alignment holds the partition back, but only once its queue is full: the client drops
+// what it has prefetched, and alignment pauses briefly and often. The lock is held.
+func (p *partition) regulate() {
+	const full = 2
+	suspend := p.paused && len(p.queue) >= full
+	if suspend == p.suspended {
+		return
+	}
+	if p.suspended = suspend; suspend {
+		p.consumer.client.PauseFetchPartitions(byTopic([]Partition{p.Partition}))
+	} else {
+		p.consumer.client.ResumeFetchPartitions(byTopic([]Partition{p.Partition}))
+	}
+}
+
+// unassign makes the client stop fetching the partition. The lock is held.
+func (p *partition) unassign() {
+	if p.assigned {
+		p.assigned = false
+		p.consumer.client.RemoveConsumePartitions(byTopic([]Partition{p.Partition}))
+	}
+}
+
+// Pause implements stream.Pauser.
+func (p *partition) Pause() { p.setPaused(true) }
+
+// Resume implements stream.Pauser.
+func (p *partition) Resume() { p.setPaused(false) }
+
+func (p *partition) setPaused(paused bool) {
+	p.consumer.mu.Lock()
+	defer p.consumer.mu.Unlock()
+	p.paused = paused
+	p.regulate()
+	p.consumer.room.Signal()
+}
+
+// SetWake implements stream.Waker.
+func (p *partition) SetWake(wake func()) {
+	p.consumer.mu.Lock()
+	defer p.consumer.mu.Unlock()
+	p.wake = wake
+}
+
+// Position implements stream.Positioner.
+func (p *partition) Position() ([]byte, error) { return json.Marshal(p.position) }
+
+// Close implements stream.Reader.
+func (p *partition) Close() error {
+	c := p.consumer
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p.position.Offset >= p.stop { // otherwise the client is about to close
+		p.unassign()
+	}
+	delete(c.partitions, p.Partition)
+	p.queue, p.current = nil, chunk{}
+	p.metrics.Remove()
+	c.room.Signal()
+	return nil
+}
+
+// lag is the number of offsets between the position and the end.
+func (p *partition) lag() float64 {
+	offset := p.offset.Load()
+	if offset < 0 {
+		return 0
+	}
+	return float64(max(min(p.end.Load(), p.stop)-offset, 0))
+}
+
+func (p *partition) registerMetrics(reader operator.MetricGroup) {
+	p.metrics = reader.Group("topic", p.Topic).Group("partition", fmt.Sprint(p.Number))
+	p.metrics.Gauge("currentOffset", func() float64 { return float64(max(p.offset.Load(), -1)) })
+	p.metrics.Gauge("committedOffset", func() float64 { return float64(p.committed.Load()) })
+	p.metrics.Gauge("recordsLag", p.lag)
+}

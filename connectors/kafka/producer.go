@@ -1,0 +1,254 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/formats"
+)
+
+const (
+	// Write blocks while this much is unacknowledged.
+	maxBufferedBytes   = 4 << 20
+	maxBufferedRecords = 20_000
+	// deliveryTimeout is the default of delivery.timeout.ms in the Java client.
+	deliveryTimeout = 2 * time.Minute
+	// recordOverhead bounds the bytes of a batch of one record besides its key, value and headers.
+	recordOverhead = 512
+	headerOverhead = 10
+)
+
+// producer is the writer of one sink subtask, without the record type.
+type producer struct {
+	task     *stream.RuntimeContext
+	config   *SinkConfig
+	maxBytes int
+
+	// ctx ends with the attempt or with the first failure. A failure lasts, so that no checkpoint covers a record that was
+	// not written, even if an error policy has skipped it.
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	failed atomic.Bool
+
+	shared       *kgo.Client   // for requests, and for the records of an at-least-once sink
+	client       *kgo.Client   // takes the records; nil: no transaction has begun
+	transactions *transactions // nil: at least once
+
+	slab  *slab
+	slabs sync.Pool
+	// written is the latest acknowledged record. The client's goroutine sets it, and the task reads it after a flush.
+	written witness
+}
+
+func newProducer(task *stream.RuntimeContext, config *SinkConfig) (_ *producer, err error) {
+	p := &producer{task: task, config: config, maxBytes: cmp.Or(config.MaxMessageBytes, defaultMaxMessageBytes)}
+	p.ctx, p.cancel = context.WithCancelCause(task.Context())
+	p.slabs.New = func() any { return newSlab(p) }
+	// The client outlives the attempt's context, to abort the open transaction.
+	if p.shared, err = p.connect(context.WithoutCancel(task.Context())); err != nil {
+		return nil, err
+	}
+	err = persist(p.ctx, p.checkTopic)
+	if err == nil && config.ExactlyOnce {
+		p.transactions, err = openTransactions(p)
+	} else {
+		p.client = p.shared
+	}
+	if err != nil {
+		return nil, errors.Join(err, p.Close())
+	}
+	return p, nil
+}
+
+func (p *producer) connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
+	defaults := []kgo.Opt{
+		kgo.MaxBufferedBytes(max(maxBufferedBytes, 2*p.maxBytes)), kgo.MaxBufferedRecords(maxBufferedRecords),
+		kgo.ProducerBatchCompression(compressions[p.config.Compression]), kgo.RecordDeliveryTimeout(deliveryTimeout),
+		kgo.UnknownTopicRetries(20), // a broker that is starting may not know the topic yet
+	}
+	return p.config.Cluster.connect(ctx, defaults, append(more,
+		kgo.ProducerBatchMaxBytes(int32(p.maxBytes)), kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.StopProducerOnDataLossDetected())...)
+}
+
+func (p *producer) checkTopic(ctx context.Context) error {
+	name := p.config.Topic
+	if name == "" {
+		return p.shared.Ping(ctx)
+	}
+	topics, err := describeTopics(ctx, p.shared, []string{name})
+	return cmp.Or(err, topicError(name, topics[name]))
+}
+
+// fail fails the attempt from any goroutine, and interrupts a task that waits for the brokers.
+func (p *producer) fail(err error) {
+	if p.ctx.Err() != nil {
+		p.failed.Store(true)
+		return
+	}
+	p.cancel(p.config.Cluster.explain(err))
+	if !p.failed.Swap(true) {
+		p.task.Run(func() { p.task.Fail(context.Cause(p.ctx)) })
+	}
+}
+
+// reserve returns an empty record and the arena for its bytes.
+func (p *producer) reserve() (*kgo.Record, *[]byte) {
+	if p.slab != nil && p.slab.full() {
+		p.slab.release(slabRecords - p.slab.used + 1)
+		p.slab = nil
+	}
+	if p.slab == nil {
+		p.slab = p.slabs.Get().(*slab)
+		p.slab.reset()
+	}
+	r := &p.slab.records[p.slab.used]
+	*r = kgo.Record{Headers: r.Headers[:0]}
+	return r, &p.slab.arena
+}
+
+// send produces the reserved record, unless it could not be encoded.
+func (p *producer) send(r *kgo.Record, eventTime int64, encodeErr error) error {
+	if encodeErr != nil {
+		if errors.Is(encodeErr, formats.ErrUnavailable) {
+			p.fail(encodeErr)
+		}
+		return fmt.Errorf("encode a Kafka record: %w", encodeErr)
+	}
+	size := len(r.Key) + len(r.Value) + recordOverhead
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value) + headerOverhead
+	}
+	if size > p.maxBytes {
+		return fmt.Errorf("a record of about %d bytes for topic %s exceeds MaxMessageBytes, %d: "+
+			"raise it and the topic's max.message.bytes", size, r.Topic, p.maxBytes)
+	}
+	if r.Timestamp.IsZero() && eventTime >= 0 {
+		r.Timestamp = time.UnixMilli(eventTime)
+	}
+	if p.client == nil {
+		if err := p.transactions.begin(); err != nil {
+			p.fail(err)
+		}
+	}
+	if p.failed.Load() {
+		return context.Cause(p.ctx)
+	}
+	p.slab.used++
+	p.client.Produce(p.ctx, r, p.slab.promise)
+	return nil
+}
+
+func (p *producer) acknowledged(r *kgo.Record, err error) {
+	switch {
+	case err == nil:
+		if r.Offset >= 0 {
+			p.written = witness{Partition{r.Topic, r.Partition}, r.Offset}
+		}
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		p.fail(topicError(r.Topic, nil))
+	case isFenced(err) && p.config.ExactlyOnce:
+		p.fail(fmt.Errorf("write to topic %s: %s: %w", r.Topic, fencedCauses, err))
+	default:
+		p.fail(fmt.Errorf("write to topic %s: %w", r.Topic, err))
+	}
+}
+
+// drain waits until the brokers have acknowledged all records.
+func (p *producer) drain() error {
+	if p.client != nil {
+		if err := p.client.Flush(p.ctx); err != nil {
+			p.fail(err)
+		}
+	}
+	return context.Cause(p.ctx)
+}
+
+// Flush implements stream.Writer. The client sends within milliseconds by itself, and a wait whenever the task is idle
+// would only make batches smaller.
+func (p *producer) Flush() error { return nil }
+
+// SnapshotState implements stream.CheckpointedFunction.
+func (p *producer) SnapshotState(ctx *stream.SnapshotContext) error {
+	if p.transactions != nil {
+		p.transactions.ids.snapshot(ctx.CheckpointID())
+	}
+	return p.drain()
+}
+
+// NotifyCheckpointComplete implements stream.CheckpointListener.
+func (p *producer) NotifyCheckpointComplete(checkpoint int64) error {
+	if p.transactions != nil {
+		p.transactions.ids.completed(checkpoint)
+	}
+	return nil
+}
+
+// Finish implements stream.Finisher.
+func (p *producer) Finish() error { return p.drain() }
+
+// WriteWatermark implements stream.TimedWriter.
+func (p *producer) WriteWatermark(int64) error { return nil }
+
+// WriteIdle implements stream.TimedWriter.
+func (p *producer) WriteIdle() error { return nil }
+
+// BorrowsRecords implements stream.BorrowingWriter.
+func (p *producer) BorrowsRecords() bool { return true }
+
+// Close implements stream.Writer.
+func (p *producer) Close() error {
+	p.cancel(nil)
+	if p.transactions != nil {
+		p.transactions.close()
+	}
+	p.shared.Close()
+	return nil
+}
+
+const (
+	slabRecords = 256
+	slabBytes   = 64 << 10
+)
+
+// slab holds records and their bytes until all of them are acknowledged, and is then reused.
+type slab struct {
+	producer *producer
+	records  [slabRecords]kgo.Record
+	used     int
+	arena    []byte
+	promise  func(*kgo.Record, error)
+	holds    atomic.Int32 // one for each record, used or not, and one for the task
+}
+
+func newSlab(p *producer) *slab {
+	s := &slab{producer: p, arena: make([]byte, 0, slabBytes)}
+	s.promise = func(r *kgo.Record, err error) {
+		if p.acknowledged(r, err); err == nil {
+			s.release(1)
+		}
+	}
+	return s
+}
+
+func (s *slab) reset() {
+	s.used, s.arena = 0, s.arena[:0]
+	s.holds.Store(slabRecords + 1)
+}
+
+func (s *slab) full() bool { return s.used == slabRecords || len(s.arena) > slabBytes*7/8 }
+
+func (s *slab) release(holds int) {
+	if s.holds.Add(-int32(holds)) == 0 && cap(s.arena) <= 4*slabBytes {
+		s.producer.slabs.Put(s)
+	}
+}

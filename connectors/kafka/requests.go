@@ -1,0 +1,205 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+)
+
+// Partition names a partition of a topic.
+type Partition struct {
+	Topic  string `json:"topic"`
+	Number int32  `json:"partition"`
+}
+
+func (p Partition) String() string { return fmt.Sprintf("topic %s, partition %d", p.Topic, p.Number) }
+
+var legalTopic = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+
+func checkTopicName(name string) error {
+	if !legalTopic.MatchString(name) {
+		return fmt.Errorf("topic name %.300q: want 1 to 249 letters, digits, dots, underscores and hyphens", name)
+	}
+	return nil
+}
+
+func byTopic(partitions []Partition) map[string][]int32 {
+	topics := map[string][]int32{}
+	for _, p := range partitions {
+		topics[p.Topic] = append(topics[p.Topic], p.Number)
+	}
+	return topics
+}
+
+func protocolVersions() *kversion.Versions {
+	versions := kversion.Stable()
+	// The first transaction protocol, which all brokers support. In the second (KIP-890) a commit changes the epoch, and at
+	// its overflow the producer ID, so the identity in a checkpoint goes stale.
+	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
+	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
+	// Later versions name topics by ID.
+	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), 9)
+	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), 9)
+	return versions
+}
+
+// describeTopics returns the metadata of the named topics, or of all if names is nil. topicError checks an entry.
+func describeTopics(ctx context.Context, c *kgo.Client, names []string) (map[string]*kmsg.MetadataResponseTopic, error) {
+	request := kmsg.NewPtrMetadataRequest()
+	for _, name := range names {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	response, err := request.RequestWith(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	topics := map[string]*kmsg.MetadataResponseTopic{}
+	for i, t := range response.Topics {
+		if t.Topic != nil {
+			topics[*t.Topic] = &response.Topics[i]
+		}
+	}
+	return topics, nil
+}
+
+func topicError(name string, t *kmsg.MetadataResponseTopic) error {
+	if t == nil || t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		return fmt.Errorf("topic %s %w", name, errNoTopic)
+	}
+	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+		return fmt.Errorf("topic %s: %w", name, err)
+	}
+	return nil
+}
+
+// Special timestamps of a ListOffsets request.
+const (
+	logEnd   = -1
+	logStart = -2
+)
+
+// isolation is Kafka's isolation.level.
+type isolation int8
+
+const (
+	readUncommitted isolation = 0
+	readCommitted   isolation = 1
+)
+
+func (i isolation) level() kgo.IsolationLevel {
+	if i == readCommitted {
+		return kgo.ReadCommitted()
+	}
+	return kgo.ReadUncommitted()
+}
+
+// listOffsets returns the offsets at a timestamp. It returns those that it has got together with any error.
+func listOffsets(
+	ctx context.Context, c *kgo.Client, partitions []Partition, timestamp int64, level isolation,
+) (_ map[Partition]int64, err error) {
+	offsets := map[Partition]int64{}
+	if len(partitions) == 0 {
+		return offsets, nil
+	}
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.IsolationLevel = int8(level)
+	for topic, numbers := range byTopic(partitions) {
+		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for _, number := range numbers {
+			p := kmsg.NewListOffsetsRequestTopicPartition()
+			p.Partition, p.Timestamp = number, timestamp
+			t.Partitions = append(t.Partitions, p)
+		}
+		request.Topics = append(request.Topics, t)
+	}
+	for _, shard := range c.RequestSharded(ctx, request) {
+		if shard.Err != nil {
+			err = cmp.Or(err, shard.Err)
+			continue
+		}
+		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, p := range t.Partitions {
+				if partition := (Partition{t.Topic, p.Partition}); p.ErrorCode == 0 {
+					offsets[partition] = p.Offset
+				} else {
+					err = cmp.Or(err, fmt.Errorf("%v: %w", partition, kerr.ErrorForCode(p.ErrorCode)))
+				}
+			}
+		}
+	}
+	if err == nil && len(offsets) < len(partitions) {
+		err = errors.New("the brokers listed only some of the offsets")
+	}
+	return offsets, err
+}
+
+// fetchOnce reads the next records of a partition, with transaction markers, and returns the offset after them.
+func fetchOnce(
+	ctx context.Context, c *kgo.Client, p Partition, offset int64, level isolation,
+) (fetched kgo.FetchPartition, next int64, err error) {
+	topics, err := describeTopics(ctx, c, []string{p.Topic})
+	if err = cmp.Or(err, topicError(p.Topic, topics[p.Topic])); err != nil {
+		return fetched, 0, err
+	}
+	leader := int32(-1)
+	for _, described := range topics[p.Topic].Partitions {
+		if described.Partition == p.Number {
+			leader = described.Leader
+		}
+	}
+	if leader < 0 {
+		return fetched, 0, kerr.LeaderNotAvailable
+	}
+	wanted := kmsg.NewFetchRequestTopicPartition()
+	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = p.Number, offset, 1<<20
+	request := kmsg.NewPtrFetchRequest()
+	request.IsolationLevel = int8(level)
+	request.Topics = []kmsg.FetchRequestTopic{{
+		Topic: p.Topic, TopicID: topics[p.Topic].TopicID, Partitions: []kmsg.FetchRequestTopicPartition{wanted},
+	}}
+	response, err := request.RequestWith(ctx, c.Broker(int(leader)))
+	if err != nil {
+		return fetched, 0, err
+	}
+	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+		return fetched, 0, cmp.Or(kerr.ErrorForCode(response.ErrorCode), errors.New("empty fetch response"))
+	}
+	options := kgo.ProcessFetchPartitionOpts{
+		KeepControlRecords: true, Offset: offset, IsolationLevel: level.level(), Topic: p.Topic, Partition: p.Number,
+	}
+	fetched, next = kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	return fetched, next, fetched.Err
+}
+
+// committedOffsets returns the offsets that a group has for these partitions.
+func committedOffsets(ctx context.Context, c *kgo.Client, group string, of []Partition) (map[Partition]int64, error) {
+	request := kmsg.NewPtrOffsetFetchRequest()
+	request.Group, request.RequireStable = group, true
+	for topic, numbers := range byTopic(of) {
+		request.Topics = append(request.Topics, kmsg.OffsetFetchRequestTopic{Topic: topic, Partitions: numbers})
+	}
+	response, err := request.RequestWith(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	offsets := map[Partition]int64{}
+	if response.ErrorCode == kerr.GroupIDNotFound.Code {
+		return offsets, nil
+	}
+	err = kerr.ErrorForCode(response.ErrorCode)
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			if err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode)); p.Offset >= 0 {
+				offsets[Partition{t.Topic, p.Partition}] = p.Offset
+			}
+		}
+	}
+	return offsets, err
+}

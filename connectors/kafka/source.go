@@ -1,0 +1,203 @@
+package kafka
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/formats"
+)
+
+// SourceConfig says what a source reads. It needs Cluster, and Topics or Pattern.
+type SourceConfig struct {
+	Cluster Cluster
+	Topics  []string
+	// Pattern is a regular expression that must match the whole name of a topic. Internal topics never match.
+	Pattern string
+	// Group is the consumer group to which offsets are committed when a checkpoint completes. The source does not join
+	// the group, and restores from the checkpoint, not from these offsets.
+	Group string
+
+	// Start is where a job without state begins; Earliest by default. Partitions found later are read from Earliest.
+	Start Offsets
+	// Stop makes the source bounded: it ends before these offsets. It is Latest, Timestamp or Exact.
+	Stop Offsets
+	// DiscoveryInterval is the time between two searches for new partitions and topics; 30 seconds by default.
+	DiscoveryInterval time.Duration
+
+	// ReadUncommitted also reads the records of open and aborted transactions.
+	ReadUncommitted bool
+	// SkipLostRecords continues when records were deleted before they were read, and reports them in the log, the metrics
+	// and the job's result. By default the job fails with ErrDataLoss.
+	SkipLostRecords bool
+}
+
+func (c *SourceConfig) isolation() isolation {
+	if c.ReadUncommitted {
+		return readUncommitted
+	}
+	return readCommitted
+}
+
+func (c *SourceConfig) bounded() bool { return c.Stop.kind != unset }
+
+func (c *SourceConfig) faults() []string {
+	faults := slices.Concat(c.Cluster.faults(), c.Start.faults("Start", c.Group), c.Stop.faults("Stop", c.Group))
+	if (len(c.Topics) == 0) == (c.Pattern == "") {
+		faults = append(faults, "set either Topics or Pattern")
+	}
+	for _, topic := range c.Topics {
+		if err := checkTopicName(topic); err != nil {
+			faults = append(faults, err.Error())
+		}
+	}
+	if _, err := regexp.Compile(c.Pattern); err != nil {
+		faults = append(faults, "Pattern: "+err.Error())
+	}
+	if c.Stop.kind == earliest || c.Stop.kind == committed {
+		faults = append(faults, "Stop must be Latest, Timestamp or Exact")
+	}
+	if c.DiscoveryInterval < 0 {
+		faults = append(faults, "DiscoveryInterval is negative")
+	}
+	return faults
+}
+
+// subscription returns the test for the topics that the source reads.
+func (c *SourceConfig) subscription() func(topic string) bool {
+	if c.Pattern == "" {
+		return func(topic string) bool { return slices.Contains(c.Topics, topic) }
+	}
+	pattern := regexp.MustCompile(c.Pattern)
+	pattern.Longest()
+	return func(topic string) bool { return pattern.FindString(topic) == topic }
+}
+
+// Read returns a source of the values of Kafka records, with their timestamps as event time. It skips tombstones.
+func Read[T any](config SourceConfig, format formats.Format[T]) stream.Source[T] {
+	return newSource(&config, format == nil, true, func(ctx context.Context) decoder[T] {
+		values := &perTopic[formats.Decoder[T]]{create: format.NewDecoder}
+		return func(r *kgo.Record, v *T) error {
+			decode, err := values.of(ctx, r.Topic)
+			if err != nil {
+				return err
+			}
+			return decode(r.Value, v)
+		}
+	})
+}
+
+// ReadMessages is like Read for whole records, including tombstones.
+func ReadMessages[K, V any](config SourceConfig, key formats.Format[K], value formats.Format[V]) stream.Source[Message[K, V]] {
+	return newSource(&config, key == nil || value == nil, false, func(ctx context.Context) decoder[Message[K, V]] {
+		keys := &perTopic[formats.Decoder[K]]{create: key.NewDecoder, key: true}
+		values := &perTopic[formats.Decoder[V]]{create: value.NewDecoder}
+		return func(r *kgo.Record, m *Message[K, V]) error {
+			*m = Message[K, V]{
+				NoKey: r.Key == nil, Tombstone: r.Value == nil, Headers: copyHeaders(r.Headers),
+				Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
+			}
+			if eventTime(r) != stream.NoTimestamp {
+				m.Time = r.Timestamp.UTC()
+			}
+			if err := decodeField(ctx, keys, r.Topic, r.Key, &m.Key); err != nil {
+				return fmt.Errorf("key: %w", err)
+			}
+			return decodeField(ctx, values, r.Topic, r.Value, &m.Value)
+		}
+	})
+}
+
+func decodeField[T any](ctx context.Context, of *perTopic[formats.Decoder[T]], topic string, data []byte, v *T) error {
+	if data == nil {
+		return nil
+	}
+	decode, err := of.of(ctx, topic)
+	if err != nil {
+		return err
+	}
+	return decode(data, v)
+}
+
+func copyHeaders(headers []kgo.RecordHeader) (copied []Header) {
+	copied = slices.Grow(copied, len(headers))
+	for _, h := range headers {
+		copied = append(copied, Header{strings.Clone(h.Key), bytes.Clone(h.Value)})
+	}
+	return copied
+}
+
+func eventTime(r *kgo.Record) int64 {
+	if millis := r.Timestamp.UnixMilli(); millis >= 0 {
+		return millis
+	}
+	return stream.NoTimestamp
+}
+
+type decoder[T any] func(*kgo.Record, *T) error
+
+func newSource[T any](
+	config *SourceConfig, noFormat, skipTombstones bool, newDecoder func(context.Context) decoder[T],
+) stream.Source[T] {
+	faults := config.faults()
+	if noFormat {
+		faults = append(faults, "the format is nil")
+	}
+	return stream.Source[T]{
+		Name: "Kafka " + strings.Join(config.Topics, ", ") + config.Pattern, Faults: faults,
+		Bounded: config.bounded(), Interleaved: true, FreshRecords: true,
+		Enumerate: config.enumerate,
+		OpenSubtask: func(ctx *stream.RuntimeContext) (stream.SubtaskReader[T], error) {
+			c, err := newConsumer(ctx, config, skipTombstones)
+			if err != nil {
+				return nil, err
+			}
+			return &subtaskReader[T]{c, newDecoder(ctx.Context())}, nil
+		},
+	}
+}
+
+type subtaskReader[T any] struct {
+	*consumer
+	decode decoder[T]
+}
+
+func (s *subtaskReader[T]) OpenSplit(split stream.Split) (stream.Reader[T], error) {
+	p, err := s.open(split)
+	if err != nil {
+		return nil, err
+	}
+	return &reader[T]{p, s.decode}, nil
+}
+
+type reader[T any] struct {
+	*partition
+	decode decoder[T]
+}
+
+func (r *reader[T]) Next(v *T) (int64, stream.Status, error) {
+	record, status := r.nextRecord()
+	if record == nil {
+		return 0, status, nil
+	}
+	if err := r.decode(record, v); err != nil {
+		return 0, stream.Record, undecodable(record, err)
+	}
+	return eventTime(record), stream.Record, nil
+}
+
+func undecodable(r *kgo.Record, err error) error {
+	err = fmt.Errorf("%v, offset %d: %w", Partition{r.Topic, r.Partition}, r.Offset, err)
+	if errors.Is(err, formats.ErrUnavailable) {
+		return err
+	}
+	return &stream.BadRecord{Raw: bytes.Clone(r.Value), Err: err}
+}

@@ -1,0 +1,223 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/flink-go/flink-go/api/stream"
+)
+
+const (
+	fencedCauses = "the transaction has expired, or another sink or attempt uses the same TransactionalIDPrefix"
+	// abortTimeout is how long a subtask that ends tries to abort its open transaction.
+	abortTimeout = 2 * time.Second
+)
+
+// prepared is the stream.Transaction.Data of a Kafka transaction. Checkpoints store it.
+type prepared struct {
+	identity
+	Last witness `json:"last"`
+}
+
+// transaction is a transaction of this attempt.
+type transaction struct {
+	identity
+	client *kgo.Client
+	err    error       // why it could not be set up
+	expiry *time.Timer // nil: it has not begun
+}
+
+// transactions is the stream.Transactional of a producer. Commit runs on its own goroutine, the rest on the task's.
+type transactions struct {
+	producer    *producer
+	coordinator coordinator
+	ids         *idPool
+	lost        atomic.Int64
+
+	open    *transaction      // nil: nothing was written since Prepare
+	spare   chan *transaction // the next one, which is set up in the background
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	pending map[identity]*transaction // prepared and not committed
+}
+
+func openTransactions(p *producer) (*transactions, error) {
+	if !p.task.Checkpointing() && p.task.SubtaskIndex() == 0 {
+		p.task.Log().Warn("checkpointing is off: the exactly-once Kafka sink commits only at the end of its input")
+	}
+	stored, err := p.task.RestoredTransactions()
+	if err != nil {
+		return nil, err
+	}
+	restored := map[string]identity{}
+	for _, t := range stored {
+		data, err := decodePrepared(t)
+		if err != nil {
+			return nil, err
+		}
+		restored[data.ID] = data.identity
+	}
+	x := &transactions{
+		producer: p, spare: make(chan *transaction, 1), pending: map[identity]*transaction{},
+		coordinator: coordinator{p.shared, cmp.Or(p.config.TransactionTimeout, defaultTransactionTimeout)},
+	}
+	x.ids = newIDPool(x.coordinator, p.config.TransactionalIDPrefix, p.task.SubtaskIndex(), restored)
+	if err := x.ids.takeOver(p.ctx, p.task.Parallelism()); err != nil {
+		return nil, err
+	}
+	p.task.Gauge("numTransactionsLost", func() float64 { return float64(x.lost.Load()) })
+	x.setUpSpare()
+	return x, nil
+}
+
+func decodePrepared(t stream.Transaction) (data prepared, err error) {
+	if err := json.Unmarshal(t.Data, &data); err != nil || data.ID == "" {
+		return data, stream.Permanent(errors.New("the restored state is not of a Kafka sink: give the sink a new UID"))
+	}
+	return data, nil
+}
+
+// setUpSpare starts a client with a new epoch of a free transactional ID. A client cannot be reused: the previous
+// transaction stays open until its checkpoint completes.
+func (x *transactions) setUpSpare() {
+	p, t := x.producer, &transaction{identity: identity{ID: x.ids.take()}}
+	x.running.Go(func() {
+		defer func() { x.spare <- t }()
+		if t.err = x.ids.renewLease(p.ctx); t.err != nil {
+			return
+		}
+		if t.client, t.err = p.connect(p.ctx, kgo.TransactionalID(t.ID), kgo.TransactionTimeout(x.coordinator.timeout)); t.err != nil {
+			return
+		}
+		t.err = persist(p.ctx, func(ctx context.Context) (err error) {
+			if t.Producer, t.Epoch, err = t.client.ProducerID(ctx); err != nil {
+				return err
+			}
+			return t.client.BeginTransaction()
+		})
+	})
+}
+
+// begin opens a transaction for the producer's next record.
+func (x *transactions) begin() error {
+	p := x.producer
+	if p.ctx.Err() != nil {
+		return context.Cause(p.ctx)
+	}
+	t := <-x.spare
+	if x.open = t; t.err != nil {
+		return fmt.Errorf("begin transaction %s: %w", t.ID, t.err)
+	}
+	// If the job restarts before the broker aborts the transaction, nothing is lost: either the checkpoint is complete and
+	// the transaction is committed in time, or the records are written again.
+	limit := x.coordinator.timeout * 4 / 5
+	t.expiry = time.AfterFunc(limit, func() {
+		p.fail(fmt.Errorf("transaction %s is not committed after %v and would expire: "+
+			"make sure that checkpoints complete more often, or raise TransactionTimeout", t.ID, limit))
+	})
+	p.client, p.written = t.client, witness{}
+	x.setUpSpare()
+	return nil
+}
+
+// Prepare implements stream.Transactional. It waits for the brokers, so that the records of the next transaction cannot
+// overtake those of this one.
+func (x *transactions) Prepare() ([]stream.Prepared, error) {
+	p, t := x.producer, x.open
+	if err := p.drain(); err != nil || t == nil {
+		return nil, err
+	}
+	// After some errors the client takes a new epoch by itself, which aborts what it has written so far.
+	if id, epoch, err := t.client.ProducerID(p.ctx); err != nil || id != t.Producer || epoch != t.Epoch {
+		p.fail(errors.Join(fmt.Errorf("transaction %s was interrupted", t.ID), err))
+		return nil, context.Cause(p.ctx)
+	}
+	data, err := json.Marshal(prepared{t.identity, p.written})
+	if err != nil {
+		return nil, err
+	}
+	x.open, p.client = nil, nil
+	x.running.Go(t.client.Close)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.pending[t.identity] = t
+	return []stream.Prepared{{Data: data, Durable: func(ctx context.Context) error { return x.checkOpen(ctx, t) }}}, nil
+}
+
+// checkOpen keeps a checkpoint from completing with a transaction that can no longer be committed.
+func (x *transactions) checkOpen(ctx context.Context, t *transaction) error {
+	open, err := x.coordinator.isOpen(ctx, t.identity)
+	if err == nil && !open {
+		err = fmt.Errorf("transaction %s is no longer open: %s", t.ID, fencedCauses)
+	}
+	return x.producer.config.Cluster.explain(err)
+}
+
+// Commit implements stream.Transactional.
+func (x *transactions) Commit(ctx context.Context, stored stream.Transaction) error {
+	data, err := decodePrepared(stored)
+	if err != nil {
+		return err
+	}
+	x.mu.Lock()
+	own := x.pending[data.identity]
+	x.mu.Unlock()
+	p := x.producer
+	err = x.coordinator.commit(ctx, data)
+	if errors.Is(err, ErrDataLoss) && own == nil && p.config.IgnoreLostTransactions {
+		x.lost.Add(1)
+		p.task.Log().Error("a restored Kafka transaction is ignored", "checkpoint", stored.Checkpoint, "error", err)
+		return nil
+	}
+	if err != nil || own == nil {
+		return p.config.Cluster.explain(err)
+	}
+	own.expiry.Stop()
+	x.mu.Lock()
+	delete(x.pending, data.identity)
+	x.mu.Unlock()
+	x.ids.committed(data.ID)
+	return nil
+}
+
+// close aborts the open transaction, which would block read_committed consumers until it expires. Prepared ones stay,
+// because their checkpoint may be complete.
+func (x *transactions) close() {
+	x.running.Wait()
+	for _, t := range x.pending {
+		t.expiry.Stop()
+	}
+	select {
+	case t := <-x.spare:
+		t.close()
+	default:
+	}
+	t := x.open
+	if t == nil {
+		return
+	}
+	if t.close(); t.expiry == nil {
+		return
+	}
+	t.expiry.Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), abortTimeout)
+	defer cancel()
+	if err := x.coordinator.end(ctx, t.identity, false); err != nil {
+		x.producer.task.Log().Debug("the open Kafka transaction is left to the next attempt", "id", t.ID, "error", err)
+	}
+}
+
+func (t *transaction) close() {
+	if t.client != nil {
+		t.client.Close()
+	}
+}

@@ -1,0 +1,3 @@
+package p
+
+type Order struct{ ID string }

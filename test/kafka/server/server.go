@@ -1,0 +1,115 @@
+// Package server runs a real Kafka broker for tests and benchmarks, through test/e2e/servers/kafka.sh.
+package server
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/flink-go/flink-go/internal/prereq"
+)
+
+// Server is one broker on free ports. The zero value is ready to start. The working directory must be in the module.
+type Server struct {
+	once sync.Once
+	port int
+	err  error
+}
+
+// Start starts the broker unless it runs, and returns its address.
+func (s *Server) Start() (string, error) {
+	s.once.Do(func() {
+		if s.port, s.err = freePorts(); s.err == nil {
+			_, s.err = s.script("", "start")
+		}
+	})
+	return address(s.port), s.err
+}
+
+// Need is Start for a test, which is skipped if Kafka is not installed.
+func (s *Server) Need(t testing.TB) string {
+	t.Helper()
+	at, err := s.Start()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 {
+		prereq.Missing(t, err.Error())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return at
+}
+
+// SASLAddress is the listener that wants the user alice with the password alice-secret.
+func (s *Server) SASLAddress() string { return address(s.port + 2) }
+
+// Crash kills the broker and starts it again on its data.
+func (s *Server) Crash() error {
+	_, err := s.script("", "crash")
+	return err
+}
+
+// Java runs a class or a source file with Kafka's jars, and returns its output.
+func (s *Server) Java(input string, args ...string) (string, error) {
+	return s.script(input, append([]string{"java"}, args...)...)
+}
+
+// Stop ends the broker, if it was started, and deletes its data.
+func (s *Server) Stop() error {
+	if s.port == 0 {
+		return nil
+	}
+	_, err := s.script("", "stop")
+	return err
+}
+
+func (s *Server) script(input string, args ...string) (string, error) {
+	path, err := findScript()
+	if err != nil {
+		return "", err
+	}
+	var stderr bytes.Buffer
+	cmd := exec.Command("bash", append([]string{path}, args...)...) //nolint:noctx // the script has its own timeouts
+	cmd.Env, cmd.Stdin, cmd.Stderr = append(os.Environ(), "KAFKA_PORT="+strconv.Itoa(s.port)), strings.NewReader(input), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("kafka.sh %s: %w\n%s", args[0], err, &stderr)
+	}
+	return string(out), nil
+}
+
+func findScript() (string, error) {
+	dir, err := os.Getwd()
+	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		path := filepath.Join(dir, "test", "e2e", "servers", "kafka.sh")
+		if _, err := os.Stat(path); err == nil {
+			return path, nil
+		}
+	}
+	return "", errors.Join(errors.New("test/e2e/servers/kafka.sh is not found: run this inside the repository"), err)
+}
+
+func address(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+
+// freePorts returns the first of three free ports. They are below the ephemeral range, so they stay free while the broker
+// restarts.
+func freePorts() (int, error) {
+	for port := 19000 + os.Getpid()%300*3; port < 20000; port += 3 {
+		if isFree(port) && isFree(port+1) && isFree(port+2) {
+			return port, nil
+		}
+	}
+	return 0, errors.New("no free ports for Kafka")
+}
+
+func isFree(port int) bool {
+	l, err := net.Listen("tcp", address(port))
+	return err == nil && l.Close() == nil
+}
