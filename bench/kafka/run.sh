@@ -1,0 +1,15 @@
+#!/usr/bin/env bash
+# The clicks jobs from topic to topic: [FLINK_HOME=DIR] bench/kafka/run.sh [-n CLICKS] [-cpuprofile PREFIX]
+# It needs Java and Maven. With FLINK_HOME, Apache Flink 2.2 runs too, which needs a JDK.
+cd "$(dirname "$0")/../.."
+. test/e2e/servers/lib.sh
+test/e2e/servers/kafka.sh install >&2
+out=$PWD/.cache/bench-kafka classpath=
+CGO_ENABLED=0 go build -o "$out/bench" ./bench/kafka
+if [ -n "${FLINK_HOME:-}" ]; then
+  connector=$LIB/flink-connector-kafka-5.0.0
+  [ -e "$connector/.installed" ] || maven_jars "$connector" org.apache.flink:flink-connector-kafka:5.0.0-2.2 >&2
+  classpath="$out:$FLINK_HOME/lib/*:$connector/*"
+  javac -proc:none -cp "$classpath" -d "$out" bench/kafka/KafkaClicks.java
+fi
+exec "$out/bench" -flink "$classpath" "$@"
