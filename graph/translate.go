@@ -260,6 +260,9 @@ func (t *translation) label(i int) string {
 	case Source:
 		return "Source: " + n.Name
 	case Sink:
+		if n.Name == "Sink" { // named after a function such as netty.Sink
+			return n.Name
+		}
 		return "Sink: " + n.Name
 	default:
 		return n.Name

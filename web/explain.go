@@ -1,10 +1,12 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
@@ -39,8 +41,17 @@ func (s *Server) explain(ctx context.Context, q *query) (any, error) {
 			}
 		}
 	}
-	found := explain.Explain(f)
-	out := rest.Explanation{Cause: string(found.Cause), Sentence: found.Sentence, Metric: found.Metric, Value: found.Value, Since: found.Since, Now: f.Now}
+	all := explain.Findings(f)
+	out := explanationView(f, all[0])
+	for _, found := range all[1:] {
+		out.Also = append(out.Also, explanationView(f, found))
+	}
+	return out, nil
+}
+
+func explanationView(f *explain.Facts, found explain.Finding) rest.Explanation {
+	out := rest.Explanation{Health: found.Cause.Health(), Cause: string(found.Cause), Sentence: found.Sentence,
+		Metric: found.Metric, Value: found.Value, Since: found.Since, Now: f.Now}
 	if found.Vertex >= 0 {
 		v := &f.Vertices[found.Vertex]
 		out.Vertex, out.Name = &v.ID, v.Name
@@ -48,7 +59,7 @@ func (s *Server) explain(ctx context.Context, q *query) (any, error) {
 	if found.Subtask >= 0 {
 		out.Subtask = &found.Subtask
 	}
-	return out, nil
+	return out
 }
 
 // facts gathers what is known of a job.
@@ -60,7 +71,7 @@ func (s *Server) facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.F
 	if j.Graph == nil || len(j.Graph.Vertices) != len(j.Vertices) || j.Status != core.JobRunning {
 		return f
 	}
-	all, cores := s.fetcher.get(ctx, j.ID), s.cores(ctx)
+	all, cores := s.fetcher.current(ctx, j.ID), s.cores(ctx)
 	f.Vertices = make([]explain.Vertex, len(j.Vertices))
 	for i := range j.Vertices {
 		g := &j.Graph.Vertices[i]
@@ -70,13 +81,19 @@ func (s *Server) facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.F
 			v.Inputs = append(v.Inputs, up)
 			v.Hash = v.Hash || in.Strategy == graph.Hash
 		}
+		var groups metricGroups
 		for k, a := range currentAttempts(&j.Vertices[i]) {
 			if a.State.Terminal() { // nothing waits for it
-				v.Subtasks = append(v.Subtasks, explain.Subtask{InWatermark: math.MaxInt64, OutWatermark: math.MaxInt64})
+				v.Subtasks = append(v.Subtasks, explain.Subtask{Finished: true, InWatermark: math.MaxInt64, OutWatermark: math.MaxInt64})
 				continue
 			}
 			m := all.metricsOf(j.ID, g.ID, k, a, f.Now)
 			t := subtaskFacts(m, a, f.Now)
+			own := all.task(j.ID, g.ID, k, a.Attempt)
+			groups = append(groups, own...)
+			if len(own) > 0 && t.Measured == 0 { // a job binary of an older release
+				t.Measured = f.Now
+			}
 			if a.State < core.ExecutionRunning {
 				t.Starting = a.State.String()
 			}
@@ -88,6 +105,7 @@ func (s *Server) facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.F
 			}
 			v.Subtasks = append(v.Subtasks, t)
 		}
+		v.Operators = s.operatorFacts(ctx, j, g, groups)
 		f.Vertices[i] = v
 	}
 	s.checkpointFacts(ctx, j, f)
@@ -120,16 +138,41 @@ func subtaskFacts(m *metricSet, a *scheduler.ArchivedAttempt, now int64) explain
 	if w, ok := m.values[currentInputWatermark]; ok {
 		t.InWatermark = watermarkOf(w)
 	}
-	for _, name := range m.names { // the last operator of the chain is the last one
-		if strings.HasSuffix(name, ".currentOutputWatermark") {
+	var written float64
+	for _, name := range m.names {
+		if strings.HasSuffix(name, ".currentOutputWatermark") { // the last operator of the chain comes last
 			t.OutWatermark = watermarkOf(m.values[name])
 		}
+		if sink, ok := strings.CutSuffix(name, ".numRecordsSend"); ok {
+			t.Writes, written = true, written+m.values[name]
+			t.Written += m.values[sink+".numRecordsInPerSecond"]
+		}
 	}
-	if t.RecordsIn == 0 && t.Since > 0 && t.Idle >= max(t.Busy, t.Held) {
-		t.Silent = now - t.Since
+	t.Started, t.Measured = a.Timestamps[core.ExecutionRunning], int64(m.values["reportTime"])
+	// lastTime falls back on rates for job binaries of older releases, which report no such times.
+	lastTime := func(name string, total, rate float64) int64 {
+		switch at, ok := m.values[name]; {
+		case ok:
+			return int64(at)
+		case rate > 0:
+			return now
+		case total > 0:
+			return min(t.Since, now-rateWindow.Milliseconds())
+		default:
+			return 0
+		}
+	}
+	t.InputAt = lastTime("lastRecordInTime", m.values["numRecordsIn"], t.RecordsIn)
+	t.WatermarkAt = lastTime("lastWatermarkTime", m.values["numRecordsIn"], t.RecordsIn)
+	t.OutputAt = lastTime("lastRecordSendTime", written, t.Written)
+	if last := max(t.InputAt, t.Started); last > 0 && t.Idle >= max(t.Busy, t.Held) {
+		t.Silent = max(cmp.Or(t.Measured, now)-last, 0)
 	}
 	return t
 }
+
+// rateWindow is the time over which tasks measure rates.
+const rateWindow = 10 * time.Second
 
 // watermarkOf reads a watermark that went through a float: the greatest number of 64 bits is none of those.
 func watermarkOf(v float64) int64 {
@@ -145,7 +188,10 @@ func (s *Server) checkpointFacts(ctx context.Context, j *scheduler.ArchivedJob, 
 	if err != nil {
 		return
 	}
-	f.Blocked = all.Waits
+	f.Blocked, f.FailedCheckpoints = all.Waits, all.Failed
+	if all.Enabled {
+		f.CheckpointEvery = (all.Config.Interval + all.Config.MinPause).Milliseconds()
+	}
 	interval, nobody := all.Config.Interval.Milliseconds(), explain.Writer{Vertex: -1, Subtask: -1}
 	for _, c := range all.History { // the newest comes first
 		if c.Status == core.CheckpointInProgress {
@@ -153,7 +199,11 @@ func (s *Server) checkpointFacts(ctx context.Context, j *scheduler.ArchivedJob, 
 		}
 	}
 	latest := all.Latest.Completed
-	if bad := all.Latest.Failed; bad != nil && (latest == nil || latest.ID < bad.ID) {
+	if latest != nil {
+		f.LastCompleted = latest.Trigger + latest.Duration
+	}
+	// A savepoint may fail for reasons of its own, such as a wrong target directory.
+	if bad := all.Latest.Failed; bad != nil && (latest == nil || latest.ID < bad.ID) && bad.Format == "" {
 		f.Checkpoint = &explain.Checkpoint{ID: bad.ID, Trigger: bad.Trigger, Interval: interval, Slowest: nobody, Failed: bad.Failure}
 		return
 	}

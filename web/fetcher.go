@@ -74,10 +74,19 @@ func (f *fetcher) of(job core.JobID) *fetched {
 // get returns the metrics of all TaskManagers and their workers, and of the tasks of a job if one is named, after asking for them if the last
 // answers are too old.
 func (f *fetcher) get(ctx context.Context, job core.JobID) *measured {
+	return f.within(ctx, job, f.every)
+}
+
+// current is get for diagnoses, which compare metrics with the clock.
+func (f *fetcher) current(ctx context.Context, job core.JobID) *measured {
+	return f.within(ctx, job, min(f.every, time.Second))
+}
+
+func (f *fetcher) within(ctx context.Context, job core.JobID, maxAge time.Duration) *measured {
 	kept := f.of(job)
 	kept.mu.Lock()
 	defer kept.mu.Unlock()
-	if kept.last != nil && f.now().Sub(kept.at) < f.every {
+	if kept.last != nil && f.now().Sub(kept.at) < maxAge {
 		return kept.last
 	}
 	m := &measured{processes: map[string]*metricSet{}, workers: map[workerKey]*metricSet{}, tasks: map[taskKey]*measuredTask{}}

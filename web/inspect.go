@@ -226,11 +226,21 @@ func functionsOf(p *pb.TaskProfile, s *pb.StackSample) []string {
 	var names []string
 	for _, f := range s.GetStack() {
 		if int(f) < len(p.GetFunctions()) {
-			names = append(names, p.GetFunctions()[f])
+			names = append(names, withoutShapes(p.GetFunctions()[f]))
 		}
 	}
 	begin := slices.IndexFunc(names, func(name string) bool { return strings.Contains(name, "/runtime/task.(*Task).work:") })
 	return names[begin+1:]
+}
+
+// withoutShapes shortens the type arguments in the name of a generic function to "[...]". The compiler's shapes, such as
+// go.shape.struct { ... }, are longer than a screen and say little.
+func withoutShapes(name string) string {
+	begin, end := strings.Index(name, "[go.shape."), strings.LastIndexByte(name, ']')
+	if begin < 0 || end < begin {
+		return name
+	}
+	return name[:begin] + "[...]" + name[end+1:]
 }
 
 // flames merges the samples of a subtask, or of all if it is negative, into a tree.
@@ -251,7 +261,8 @@ func flames(parts []*pb.TaskProfile, subtask int, wanted func(waiting bool) bool
 	return root.view("root")
 }
 
-// records answers with a sample of what passes the edges out of a vertex, or into it if there are none out of it.
+// records answers with a sample of what an operator emits, what passes one edge, or what a vertex sends. Of a sink, and
+// of a vertex that sends nothing, it samples the input.
 func (s *Server) records(ctx context.Context, q *query) (any, error) {
 	limit, err := q.queryInt("limit", 1, defaultTapped)
 	if err != nil {
@@ -271,6 +282,12 @@ func (s *Server) records(ctx context.Context, q *query) (any, error) {
 			return nil, invalid("Cannot resolve query parameter (to): %v", err)
 		}
 	}
+	var op core.OperatorID
+	if text := q.values.Get("operator"); text != "" {
+		if op, err = core.ParseOperatorID(text); err != nil {
+			return nil, invalid("Cannot resolve query parameter (operator): %v", err)
+		}
+	}
 	id, err := q.vertex()
 	if err != nil {
 		return nil, err
@@ -279,7 +296,7 @@ func (s *Server) records(ctx context.Context, q *query) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	edges, err := edgesOf(j, id, to)
+	edges, err := tapPoints(j, id, to, op)
 	if err != nil {
 		return nil, err
 	}
@@ -292,8 +309,12 @@ func (s *Server) records(ctx context.Context, q *query) (any, error) {
 	for _, e := range edges {
 		asked.Go(func() {
 			answers, err := s.inspect(ctx, j.ID, e.from, e.vertex, wait, func(in *pb.InspectTasksRequest) {
-				in.What = &pb.InspectTasksRequest_Tap{Tap: &pb.TapTasks{Target: e.to.Bytes(), Limit: int32(limit)}}
+				in.What = &pb.InspectTasksRequest_Tap{Tap: e.request(limit)}
 			})
+			if core.KindOf(err) == core.Invalid && e.operator != (core.OperatorID{}) {
+				err = status(http.StatusConflict, "the job's binary was built with an older release, which taps only edges "+
+					"between vertices: rebuild it, or name a vertex")
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			failed = cmp.Or(failed, err)
@@ -313,52 +334,64 @@ func (s *Server) records(ctx context.Context, q *query) (any, error) {
 	return out, nil
 }
 
-// tapped is an edge whose records are looked at.
+// tapped is a place where records are sampled: an edge, all edges out of a vertex, or an operator.
 type tapped struct {
 	from, to core.VertexID
 	vertex   *scheduler.ArchivedVertex // from
+	all      bool                      // to is the first of several targets
+	operator core.OperatorID
 }
 
-// edgesOf lists the edges from a vertex to another, or to all if that is zero; of a vertex without any those into it.
-func edgesOf(j *scheduler.ArchivedJob, id, to core.VertexID) ([]tapped, error) {
+func (t *tapped) request(limit int) *pb.TapTasks {
+	if t.operator != (core.OperatorID{}) {
+		return &pb.TapTasks{Operator: t.operator.Bytes(), Limit: int32(limit)}
+	}
+	return &pb.TapTasks{Target: t.to.Bytes(), AllTargets: t.all, Limit: int32(limit)}
+}
+
+// tapPoints finds where to sample a vertex. to and op may be zero.
+func tapPoints(j *scheduler.ArchivedJob, id, to core.VertexID, op core.OperatorID) ([]tapped, error) {
+	if j.Graph == nil || len(j.Vertices) != len(j.Graph.Vertices) || j.Graph.Vertex(id) == nil {
+		return nil, status(http.StatusNotFound, "job vertex %s not found", id)
+	}
+	at := func(id core.VertexID) *scheduler.ArchivedVertex {
+		return &j.Vertices[slices.IndexFunc(j.Graph.Vertices, func(v graph.JobVertex) bool { return v.ID == id })]
+	}
 	var out, in []tapped
-	known := false
-	if j.Graph != nil && len(j.Vertices) == len(j.Graph.Vertices) {
-		known = j.Graph.Vertex(id) != nil
-		at := func(id core.VertexID) *scheduler.ArchivedVertex {
-			return &j.Vertices[slices.IndexFunc(j.Graph.Vertices, func(v graph.JobVertex) bool { return v.ID == id })]
-		}
-		for _, v := range j.Graph.Vertices {
-			seen := map[core.VertexID]bool{} // there may be two inputs from one vertex
-			for _, e := range v.Inputs {
-				t := tapped{e.Source, v.ID, at(e.Source)}
-				switch {
-				case seen[e.Source]:
-				case e.Source == id && (to == core.VertexID{} || to == v.ID):
-					out = append(out, t)
-				case v.ID == id && to == core.VertexID{}:
-					in = append(in, t)
-				}
-				seen[e.Source] = true
+	for _, v := range j.Graph.Vertices {
+		for _, e := range v.Inputs {
+			switch t := (tapped{from: e.Source, to: v.ID, vertex: at(e.Source)}); {
+			case e.Source == id && (to == core.VertexID{} || to == v.ID):
+				out = append(out, t)
+			case v.ID == id && !slices.Contains(in, t): // there may be two inputs from one vertex
+				in = append(in, t)
 			}
 		}
 	}
-	if len(out) == 0 {
-		out = in
-	}
+	operators := j.Graph.Vertex(id).Operators
+	named := op != core.OperatorID{}
 	switch {
-	case !known:
-		return nil, status(http.StatusNotFound, "job vertex %s not found", id)
-	case len(out) == 0 && to != core.VertexID{}:
+	case named && !slices.ContainsFunc(operators, func(o graph.Operator) bool { return o.ID == op }):
+		return nil, status(http.StatusNotFound, "job vertex %s has no operator %s", id, op)
+	case named && (len(operators) > 1 || len(out) > 0 || len(in) == 0):
+		return []tapped{{from: id, to: id, vertex: at(id), operator: op}}, nil
+	case len(out) > 0:
+		out[0].all = to == core.VertexID{}
+		return out[:1], nil
+	case to != core.VertexID{}:
 		return nil, status(http.StatusNotFound, "there is no edge from job vertex %s to %s", id, to)
-	case len(out) == 0:
-		return nil, status(http.StatusConflict, "job vertex %s sends and receives no records: its operators are chained, and hand them on within", id)
+	case len(in) > 0 || len(operators) == 0:
+		return in, nil
+	default: // the whole job is one chain
+		return []tapped{{from: id, to: id, vertex: at(id), operator: operators[0].ID}}, nil
 	}
-	return out, nil
 }
 
 func tappedView(e tapped, r *pb.TappedRecord) rest.TappedRecord {
 	v := rest.TappedRecord{From: e.from, To: e.to, Subtask: int(r.GetSubtask()), Time: r.GetAtMillis(), Record: []byte(r.GetJson())}
+	if to, err := core.VertexIDFromBytes(r.GetTarget()); err == nil {
+		v.To = to
+	}
 	if ts := r.GetEventTime(); ts != noEventTime {
 		v.EventTime = &ts
 	}

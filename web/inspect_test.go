@@ -55,16 +55,25 @@ func TestRecords(t *testing.T) {
 		}
 	}
 	for path, want := range map[string]int{
-		sourceID.String() + "/records?limit=0":               400,
-		sourceID.String() + "/records?limit=101":             400,
-		sourceID.String() + "/records?wait=soon":             400,
-		sourceID.String() + "/records?to=x":                  400,
-		sinkID.String() + "/records?to=" + sourceID.String(): 404,
-		strings.Repeat("3", 32) + "/records":                 404,
+		sourceID.String() + "/records?limit=0":                     400,
+		sourceID.String() + "/records?limit=101":                   400,
+		sourceID.String() + "/records?wait=soon":                   400,
+		sourceID.String() + "/records?to=x":                        400,
+		sinkID.String() + "/records?to=" + sourceID.String():       404,
+		sourceID.String() + "/records?operator=x":                  400,
+		sourceID.String() + "/records?operator=" + sinkID.String(): 404,
+		strings.Repeat("3", 32) + "/records":                       404,
 	} {
 		if got := f.send("GET", job+path, ""); got.StatusCode != want {
 			t.Errorf("%s: %d %s", path, got.StatusCode, got.body)
 		}
+	}
+}
+
+func TestWithoutShapes(t *testing.T) {
+	const name = "stream.(*loop[go.shape.struct { A []a/b.C },go.shape.int]).read:12"
+	if got := withoutShapes(name); got != "stream.(*loop[...]).read:12" {
+		t.Error(got)
 	}
 }
 

@@ -225,6 +225,23 @@ func (s *Server) plan(ctx context.Context, q *query) (any, error) {
 	return rest.JobPlan{Plan: planView(j.ID, j.Name, j.Graph)}, nil
 }
 
+func (s *Server) operators(ctx context.Context, q *query) (any, error) {
+	j, err := s.archived(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	out := rest.JobOperators{Operators: []rest.Operator{}}
+	if j.Graph == nil {
+		return out, nil
+	}
+	for _, v := range j.Graph.Vertices {
+		for _, op := range v.Operators {
+			out.Operators = append(out.Operators, rest.Operator{ID: op.ID, UID: op.UID, Name: op.Name, Vertex: v.ID})
+		}
+	}
+	return out, nil
+}
+
 func (s *Server) jobConfig(ctx context.Context, q *query) (any, error) {
 	j, err := s.archived(ctx, q)
 	if err != nil {
@@ -325,6 +342,9 @@ func (s *Server) doCancel(ctx context.Context, q *query) (any, error) {
 	case core.NotFound:
 		return nil, notFoundJob(id, err)
 	case core.Conflict:
+		if j, err := s.readJob(ctx, id); err == nil && j.Status == core.JobCanceled {
+			break // as in Flink, a repeated request succeeds
+		}
 		// Flink's operator knows an ended job by 409 or by these words.
 		return nil, status(http.StatusConflict, "Job cancellation failed because the job has already reached another terminal state: %v", errText(err))
 	default:

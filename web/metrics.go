@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/explain"
 	"github.com/flink-go/flink-go/runtime/metrics/jobs"
@@ -33,6 +35,7 @@ func (q *query) metricNames() ([]string, error) {
 type metricSet struct {
 	names  []string
 	values map[string]float64
+	texts  map[string]string // of the few metrics that are no numbers; their value is 0
 }
 
 func newMetricSet() *metricSet { return &metricSet{values: map[string]float64{}} }
@@ -55,7 +58,7 @@ func (m *metricSet) answer(names []string) []rest.Metric {
 	}
 	for _, n := range names {
 		if v, ok := m.values[n]; ok {
-			out = append(out, rest.Metric{ID: n, Value: formatMetric(v)})
+			out = append(out, rest.Metric{ID: n, Value: cmp.Or(m.texts[n], formatMetric(v))})
 		}
 	}
 	return out
@@ -157,9 +160,29 @@ func (s *Server) subtaskSets(ctx context.Context, q *query) ([]*metricSet, error
 	now, all := s.now().UnixMilli(), s.fetcher.get(ctx, job)
 	var sets []*metricSet
 	for i, a := range currentAttempts(v) {
-		sets = append(sets, all.metricsOf(job, g.ID, i, a, now))
+		set := all.metricsOf(job, g.ID, i, a, now)
+		set.addFlinkIDs(g)
+		sets = append(sets, set)
 	}
 	return sets, nil
+}
+
+// addFlinkIDs repeats the metrics of sources and sinks under the ids that Flink gives them, such as
+// Source__orders.pendingRecords.
+func (m *metricSet) addFlinkIDs(v *graph.JobVertex) {
+	for i, op := range v.Operators {
+		prefix, kind := idOf(op.Name)+".", "Sink__"
+		if i == 0 && v.Source {
+			kind = "Source__"
+		} else if _, sink := m.values[prefix+"numRecordsSend"]; !sink {
+			continue
+		}
+		for _, name := range m.names { // as they were before this loop
+			if strings.HasPrefix(name, prefix) {
+				m.add(kind+name, m.values[name])
+			}
+		}
+	}
 }
 
 func (s *Server) vertexMetrics(ctx context.Context, q *query) (any, error) {
@@ -227,11 +250,15 @@ func (s *Server) jobWatermarks(ctx context.Context, q *query) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := rest.JobWatermarks{Vertices: []rest.VertexWatermark{}}
+	return rest.JobWatermarks{Vertices: s.vertexWatermarks(ctx, j)}, nil
+}
+
+func (s *Server) vertexWatermarks(ctx context.Context, j *scheduler.ArchivedJob) []rest.VertexWatermark {
+	out := []rest.VertexWatermark{}
 	if j.Graph == nil || len(j.Graph.Vertices) != len(j.Vertices) {
-		return out, nil
+		return out
 	}
-	now, all := s.now().UnixMilli(), s.fetcher.get(ctx, j.ID)
+	now, all := s.now().UnixMilli(), s.fetcher.current(ctx, j.ID)
 	senders := map[core.VertexID][]sender{} // a vertex comes after those that it reads
 	for i := range j.Graph.Vertices {
 		g, least, at := &j.Graph.Vertices[i], int64(math.MaxInt64), -1
@@ -248,6 +275,12 @@ func (s *Server) jobWatermarks(ctx context.Context, q *query) (any, error) {
 			if at < 0 || w < least {
 				least, at = w, k
 			}
+			if w != explain.NoWatermark && w != math.MaxInt64 {
+				// Measured against the time of the reading, the lag does not depend on how old the reading is.
+				if lag := max(cmp.Or(t.Measured, now)-w, 0); v.Lag == nil || lag > *v.Lag {
+					v.Lag = &lag
+				}
+			}
 			v.Busy, v.Backpressured = max(v.Busy, t.Busy), max(v.Backpressured, t.Held)
 			v.RecordsIn, v.RecordsOut = v.RecordsIn+t.RecordsIn, v.RecordsOut+t.RecordsOut
 			senders[g.ID] = append(senders[g.ID], sender{g.ID, k, t.OutWatermark})
@@ -259,10 +292,13 @@ func (s *Server) jobWatermarks(ctx context.Context, q *query) (any, error) {
 		for _, in := range g.Inputs {
 			before = append(before, senders[in.Source]...)
 		}
+		if least == explain.NoWatermark {
+			v.Lag = nil
+		}
 		v.Watermark, v.Subtask, v.WaitsFor = strconv.FormatInt(least, 10), at, waitsFor(before, least)
-		out.Vertices = append(out.Vertices, v)
+		out = append(out, v)
 	}
-	return out, nil
+	return out
 }
 
 // sender is a subtask that sends watermarks to others.
@@ -434,6 +470,9 @@ func (s *Server) jobSet(ctx context.Context, id core.JobID) (*metricSet, error) 
 	}
 	m := newMetricSet()
 	m.addAll("", &pb.MetricGroup{Metrics: jobs.Job(j, c, s.now())})
+	if c != nil {
+		m.texts = map[string]string{jobs.ExternalPath: cmp.Or(jobs.LastCheckpoint(c).Path, "n/a")}
+	}
 	return m, nil
 }
 
@@ -501,7 +540,20 @@ func (s *Server) jobManagerMetrics(ctx context.Context, q *query) (any, error) {
 	for _, g := range s.process() {
 		m.addAll("", g)
 	}
+	m.addJVMPools()
 	return m.answer(names), nil
+}
+
+// addJVMPools reports as unused the memory pools that only a JVM has. Flink's web UI shows NaN without them. It divides
+// by their limits, and shows -1 as a dash.
+func (m *metricSet) addJVMPools() {
+	for _, name := range []string{
+		"Metaspace.Used", "Direct.Count", "Direct.MemoryUsed", "Direct.TotalCapacity",
+		"Mapped.Count", "Mapped.MemoryUsed", "Mapped.TotalCapacity",
+	} {
+		m.add("Status.JVM.Memory."+name, 0)
+	}
+	m.add("Status.JVM.Memory.Metaspace.Max", -1)
 }
 
 // taskManagerSet are the metrics of a TaskManager.
@@ -512,7 +564,14 @@ func (s *Server) taskManagerSet(ctx context.Context, tm *pb.TaskManagerInfo) *me
 			m.add(n, told.values[n])
 		}
 	}
-	m.add("Status.Flink.Memory.Managed.Total", float64(tm.GetMemoryBytes()))
+	if m.values["Status.JVM.Memory.Heap.Max"] < 0 { // without a limit the machine sets it
+		m.add("Status.JVM.Memory.Heap.Max", float64(tm.GetHardware().GetPhysicalMemory()))
+	}
+	m.addJVMPools()
+	m.add("Status.Shuffle.Netty.UsedMemory", 0)
+	m.add("Status.Shuffle.Netty.TotalMemory", -1)
+	m.add("Status.Flink.Memory.Managed.Used", 0)
+	m.add("Status.Flink.Memory.Managed.Total", float64(cmp.Or(tm.GetMemoryBytes(), -1)))
 	m.add("slotsTotal", float64(tm.GetSlotsTotal()))
 	m.add("slotsFree", float64(tm.GetSlotsFree()))
 	return m

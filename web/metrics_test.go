@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"math"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/metrics"
 )
@@ -74,6 +76,11 @@ func TestMeasuredMetrics(t *testing.T) {
 	}
 	if v := marks.Vertices[1]; v.ID != sinkID || v.Watermark != "-9223372036854775808" || v.WaitsFor != nil || v.Busy != 0.6 || v.Backpressured != 0.6 || math.Round(v.RecordsIn) != 417 || math.Round(v.RecordsOut) != 208 {
 		t.Errorf("%+v", v)
+	}
+	f.cluster.jobs[runningID].Graph.Vertices[1].Operators = []graph.Operator{{Name: "Sink: <print>"}}
+	f.cluster.jobs[runningID].Graph.Vertices[1].Source = true
+	if r := f.send("GET", vertex+"/metrics?get=0.Source__Sink___print_.grp.v_1.x", ""); !strings.Contains(r.body, `"7"`) {
+		t.Errorf("under Flink's id of a source: %s", r.body)
 	}
 	if n := asked.Load(); n != 2 {
 		t.Errorf("the TaskManager was asked %d times, want once for its process and once for the job", n)

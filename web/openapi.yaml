@@ -49,6 +49,125 @@ paths:
       responses:
         "200": {description: One sentence and its proof., content: {application/json: {schema: {$ref: "#/components/schemas/Explanation"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /jobs/health:
+    get:
+      operationId: jobsHealth
+      summary: The diagnosis of each job that has not ended, at most 10 s old and made without a profile.
+      responses:
+        "200":
+          description: One entry per job.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [jobs]
+                additionalProperties: false
+                properties:
+                  jobs:
+                    type: array
+                    items:
+                      type: object
+                      required: [jid, health, cause, sentence, since]
+                      additionalProperties: false
+                      properties:
+                        jid: {type: string}
+                        health: {$ref: "#/components/schemas/Health"}
+                        cause: {type: string}
+                        sentence: {type: string}
+                        since: {type: integer, format: int64}
+        default: {$ref: "#/components/responses/Error"}
+  /jobs/{jobid}/operators:
+    parameters: [{$ref: "#/components/parameters/jobid"}]
+    get:
+      operationId: jobOperators
+      summary: The operators of a job.
+      responses:
+        "200":
+          description: Upstream before downstream.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [operators]
+                additionalProperties: false
+                properties:
+                  operators:
+                    type: array
+                    items:
+                      type: object
+                      required: [id, uid, name, vertex]
+                      additionalProperties: false
+                      properties:
+                        id: {type: string}
+                        uid: {type: string}
+                        name: {type: string}
+                        vertex: {type: string}
+        default: {$ref: "#/components/responses/Error"}
+  /jobs/{jobid}/logs:
+    parameters: [{$ref: "#/components/parameters/jobid"}]
+    get:
+      operationId: jobLogs
+      summary: A page of the merged output of the job's workers.
+      parameters:
+      - {name: stream, in: query, description: Both by default., schema: {type: string, enum: [stdout, stderr]}}
+      - {name: cursor, in: query, description: From the previous page., schema: {type: string, pattern: '^([0-9a-f]{1,10}-[0-9a-f]{1,15}-[0-9a-f]{1,15}\.?)*$'}}
+      - {name: tail, in: query, description: Skip all but about so many last bytes of each file., schema: {type: integer, minimum: 1, maximum: 1000000000}}
+      responses:
+        "200":
+          description: Log lines are ordered by time. Printed lines have none, and keep their order per worker.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [lines, cursor, more, unreachable]
+                additionalProperties: false
+                properties:
+                  lines:
+                    type: array
+                    items:
+                      type: object
+                      required: [worker, stream, text]
+                      additionalProperties: false
+                      properties:
+                        worker: {type: string}
+                        stream: {type: string, enum: [stdout, stderr]}
+                        text: {type: string}
+                        cut: {type: boolean, description: No line break follows.}
+                  cursor: {type: string}
+                  more: {type: boolean, description: Further lines are ready.}
+                  unreachable: {type: array, items: {type: string}, description: TaskManagers whose files could not be read.}
+        default: {$ref: "#/components/responses/Error"}
+  /jobs/{jobid}/vertices/{vertexid}/history:
+    parameters:
+    - {$ref: "#/components/parameters/jobid"}
+    - {name: vertexid, in: path, required: true, schema: {type: string, pattern: '^[0-9a-f]{32}$'}}
+    get:
+      operationId: vertexHistory
+      summary: The last 120 samples of a running vertex, which the leader takes about every 5 s.
+      responses:
+        "200":
+          description: The oldest first. The fields are those of /jobs/{jobid}/watermarks.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [samples]
+                additionalProperties: false
+                properties:
+                  samples:
+                    type: array
+                    items:
+                      type: object
+                      required: [timestamp, records-in, records-out, busy, backpressured, lag]
+                      additionalProperties: false
+                      properties:
+                        timestamp: {type: integer, format: int64}
+                        records-in: {type: number}
+                        records-out: {type: number}
+                        busy: {type: number}
+                        backpressured: {type: number}
+                        lag: {type: integer, format: int64, nullable: true}
+        default: {$ref: "#/components/responses/Error"}
   /jobs/{jobid}/watermarks:
     parameters: [{$ref: "#/components/parameters/jobid"}]
     get:
@@ -68,7 +187,7 @@ paths:
                     type: array
                     items:
                       type: object
-                      required: [id, watermark, subtask, waits-for, busy, backpressured, records-in, records-out]
+                      required: [id, watermark, subtask, waits-for, busy, backpressured, records-in, records-out, lag]
                       additionalProperties: false
                       properties:
                         id: {type: string, pattern: '^[0-9a-f]{32}$'}
@@ -89,6 +208,7 @@ paths:
                         backpressured: {type: number, description: "Share of the time that a subtask waits for those behind it, of the one that does so most."}
                         records-in: {type: number, description: "Per second, of all subtasks."}
                         records-out: {type: number}
+                        lag: {type: integer, format: int64, nullable: true, description: ms by which the watermark trailed the clock when it was read.}
         default: {$ref: "#/components/responses/Error"}
   /jobs/{jobid}/vertices/{vertexid}/records:
     parameters:
@@ -99,6 +219,7 @@ paths:
       summary: A sample of the records that a vertex sends, or receives if it sends none, as they pass.
       parameters:
       - {name: to, in: query, description: Only records to this vertex., schema: {type: string, pattern: '^[0-9a-f]{32}$'}}
+      - {name: operator, in: query, description: "The output of this operator, or the input of this sink.", schema: {type: string, pattern: '^[0-9a-f]{32}$'}}
       - {name: limit, in: query, description: Answer when there are so many., schema: {type: integer, minimum: 1, maximum: 100, default: 20}}
       - {name: wait, in: query, description: "Or after this time, at most 10s.", schema: {type: string, pattern: '^[0-9]{1,3}(ms|s)$', default: 1s}, example: 100ms}
       responses:
@@ -387,15 +508,19 @@ components:
         restarts: {type: integer}
         waiting: {type: string, description: What a job that makes no progress waits for.}
         failure: {type: string, description: "Why it failed, or why it last restarted."}
+    Health: {type: string, enum: [healthy, starting, idle, slow, dropping, stalled, failing, unknown, ended]}
     Explanation:
       type: object
-      required: [cause, sentence, vertex, vertex-name, subtask, metric, value, since, now]
+      required: [cause, sentence, vertex, vertex-name, subtask, metric, value, since, now, health]
       additionalProperties: false
       properties:
         cause:
           type: string
           enum: [none, ended, starting, missing-slots, failures, slow-function, slow-sink, slow-lookup, hot-key, lock-contention, garbage-collection,
-            small-buffers, checkpoint-io, checkpoint-failure, checkpoint-stuck, idle-source, busy-source, busy-vertex]
+            small-buffers, checkpoint-io, checkpoint-failure, checkpoint-stuck, idle-source, busy-source, busy-vertex, slot-failure, late-records,
+            skipped-records, missing-publisher, missing-subscriber, pipeline-buffer-full, growing-lag, no-input, no-output, watermark-stalled, stalled, unknown]
+        health: {$ref: "#/components/schemas/Health"}
+        also: {type: array, description: Further findings in the same form., items: {type: object}}
         sentence: {type: string}
         vertex: {type: string, nullable: true, description: "Its id; null: it is about the whole job."}
         vertex-name: {type: string}

@@ -96,7 +96,9 @@ type Server struct {
 
 	fetcher  *fetcher
 	profiles *profiles
-	uploads  chan struct{} // one token per upload at once
+	monitor  monitor
+	watching sync.WaitGroup // the monitor's goroutine
+	uploads  chan struct{}  // one token per upload at once
 	handler  http.Handler
 	started  time.Time
 
@@ -117,7 +119,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg, log: cfg.Log, now: cfg.Now, started: cfg.Now(),
-		uploads: make(chan struct{}, maxUploads),
+		uploads: make(chan struct{}, maxUploads), monitor: monitor{jobs: map[core.JobID]*observed{}},
 	}
 	s.fetcher = &fetcher{registered: s.registered, ask: cfg.MetricsOf, every: conf.MetricsFetcherUpdateInterval.Get(cfg.Conf), now: s.now, jobs: map[core.JobID]*fetched{}}
 	s.profiles = &profiles{every: conf.RestFlameGraphRefresh.Get(cfg.Conf), now: s.now, kept: map[profileKey]*keptProfile{}}
@@ -175,7 +177,9 @@ func (s *Server) Serve(l net.Listener) error {
 		s.mu.Unlock()
 		return errors.Join(l.Close(), core.E("serve REST", core.Canceled, "", nil))
 	}
-	s.http = append(s.http, srv)
+	if s.http = append(s.http, srv); len(s.http) == 1 {
+		s.watching.Go(s.watchJobs)
+	}
 	s.mu.Unlock()
 	s.log.Info("REST server listens", "address", l.Addr().String())
 	serve := srv.Serve
@@ -213,6 +217,7 @@ func (s *Server) Close() error {
 		s.forwarding.CloseIdleConnections()
 	}
 	s.plans.close()
+	s.watching.Wait()
 	errs = append(errs, s.jars.close(), os.RemoveAll(s.tmp))
 	return errors.Join(errs...)
 }

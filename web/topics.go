@@ -191,6 +191,7 @@ func (s *Server) published(ctx context.Context, below string) ([]rest.Topic, err
 				End json.RawMessage `json:"end"` // a mark of one that has ended
 			}{TopicSubtask: rest.TopicSubtask{Generation: e.GetRevision()}}
 			if json.Unmarshal(e.GetValue(), &r) == nil && r.End == nil {
+				r.Attempt &= 0xffff // the registry has core.ExecutionAttemptID.Order
 				topics[i].Registered++
 				topics[i].Subtasks = append(topics[i].Subtasks, r.TopicSubtask)
 			}
@@ -223,12 +224,8 @@ func (m *measured) addTo(t *rest.Topic, names map[core.JobID]string) {
 				continue
 			}
 			value := func(name string) int64 {
-				for _, m := range g.GetMetrics() {
-					if m.GetName() == name {
-						return int64(m.GetValue())
-					}
-				}
-				return 0
+				v, _ := valueOf(g, name)
+				return int64(v)
 			}
 			switch g.GetScope() {
 			case topicScope:

@@ -42,7 +42,7 @@ func TestTopicsAreShown(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	generation, err := h.Register(ctx, "orders", netty.RegisterRecord{Job: job, Subtask: 1, Parallelism: 2, Host: "tm-1", Port: 28444, Attempt: 3})
+	generation, err := h.Register(ctx, "orders", netty.RegisterRecord{Job: job, Subtask: 1, Parallelism: 2, Host: "tm-1", Port: 28444, Attempt: 1<<28 | 3})
 	if err != nil {
 		t.Fatal(err)
 	}

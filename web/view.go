@@ -333,8 +333,11 @@ func exceptionView(e *scheduler.ExceptionEntry) rest.Exception {
 		Name: className(e.Type), Stack: stackOfFailure(&e.FailureInfo), Timestamp: e.At, Labels: map[string]string{},
 		Task: e.Task, Endpoint: e.Host, TaskManager: string(e.Resource),
 	}
+	x.Concurrent = []rest.Exception{}
 	for i := range e.Concurrent {
-		x.Concurrent = append(x.Concurrent, exceptionView(&e.Concurrent[i]))
+		other := exceptionView(&e.Concurrent[i])
+		other.Concurrent = nil
+		x.Concurrent = append(x.Concurrent, other)
 	}
 	return x
 }

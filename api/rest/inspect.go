@@ -28,7 +28,7 @@ type TappedRecords struct {
 	Records []TappedRecord `json:"records"`
 }
 
-// TappedRecord is a record on its way from one vertex to another.
+// TappedRecord is a record on its way from one vertex to another. Within a vertex, From and To are the same.
 type TappedRecord struct {
 	From      core.VertexID   `json:"from"`
 	To        core.VertexID   `json:"to"`
@@ -49,6 +49,9 @@ type Explanation struct {
 	Value    float64        `json:"value"` // of that metric
 	Since    int64          `json:"since"` // ms since 1970, 0: not known
 	Now      int64          `json:"now"`
+	// Health sums the cause up: healthy, starting, idle, slow, dropping, stalled, failing, unknown or ended.
+	Health string        `json:"health"`
+	Also   []Explanation `json:"also,omitempty"` // further findings, the more important first
 }
 
 // Explain asks why a job is slow, behind or not firing. The answer may take a second or two, in which its tasks are watched.
@@ -59,10 +62,25 @@ func (c *Client) Explain(ctx context.Context, job core.JobID) (Explanation, erro
 // Records returns a sample of at most limit records that pass the edges out of a vertex, or only that to another one, as soon as there
 // are so many or the time is over.
 func (c *Client) Records(ctx context.Context, job core.JobID, from core.VertexID, to *core.VertexID, limit int, wait time.Duration) ([]TappedRecord, error) {
-	q := url.Values{"limit": {strconv.Itoa(limit)}, "wait": {wait.String()}}
+	q := url.Values{}
 	if to != nil {
 		q.Set("to", to.String())
 	}
+	return c.tap(ctx, job, from, q, limit, wait)
+}
+
+// OperatorRecords is Records for the output of an operator, or the input of a sink.
+func (c *Client) OperatorRecords(
+	ctx context.Context, job core.JobID, op Operator, limit int, wait time.Duration,
+) ([]TappedRecord, error) {
+	return c.tap(ctx, job, op.Vertex, url.Values{"operator": {op.ID.String()}}, limit, wait)
+}
+
+func (c *Client) tap(
+	ctx context.Context, job core.JobID, from core.VertexID, q url.Values, limit int, wait time.Duration,
+) ([]TappedRecord, error) {
+	q.Set("limit", strconv.Itoa(limit))
+	q.Set("wait", wait.String())
 	r, err := get[TappedRecords](ctx, c, "tap job", job.String(), jobPath(job, "/vertices/", from.String(), "/records"), q)
 	return r.Records, err
 }

@@ -208,8 +208,9 @@ type Exception struct {
 	Task        string            `json:"taskName,omitempty"`
 	Endpoint    string            `json:"endpoint,omitempty"`
 	TaskManager string            `json:"taskManagerId,omitempty"`
-	// Concurrent are failures that came with this one; those have none of their own.
-	Concurrent []Exception `json:"concurrentExceptions,omitempty"`
+	// Concurrent are failures that came with this one; those have none of their own. Flink's web UI needs
+	// the empty list.
+	Concurrent []Exception `json:"concurrentExceptions,omitzero"`
 }
 
 // JobAccumulators is GET /jobs/:jobid/accumulators.

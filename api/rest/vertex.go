@@ -178,6 +178,7 @@ type VertexWatermark struct {
 	Backpressured float64          `json:"backpressured"` // share of the time that a subtask waits for those behind it, of the one that does so most
 	RecordsIn     float64          `json:"records-in"`    // per second, of all subtasks
 	RecordsOut    float64          `json:"records-out"`
+	Lag           *int64           `json:"lag"` // ms by which the watermark trailed the clock when it was read; nil without one
 }
 
 // WatermarkSender is the subtask that a vertex waits for, to come further in event time.

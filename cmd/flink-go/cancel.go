@@ -13,14 +13,14 @@ import (
 func newCancel(a *app) *cobra.Command {
 	var savepoint bool
 	c := &cobra.Command{
-		Use:     "cancel [-s [target folder]] <job id>",
+		Use:     "cancel [-s [directory]] <job>",
 		Short:   "Cancel a job",
-		Example: "  flink-go cancel 5b0c1a2d3e4f5061728394a5b6c7d8e9",
+		Example: "  flink-go cancel orders",
 		RunE: func(c *cobra.Command, args []string) error {
 			if savepoint {
 				return a.cancelWithSavepoint(c.Context(), args)
 			}
-			id, err := parseJobID(args, "cancel a job")
+			id, err := a.jobID(c.Context(), args, "cancel a job")
 			if err != nil {
 				return err
 			}
@@ -37,12 +37,12 @@ func newCancel(a *app) *cobra.Command {
 			return a.outcome(outcome{Job: id})
 		},
 	}
-	c.Flags().BoolVarP(&savepoint, "withSavepoint", "s", false, "take a savepoint first, into the folder that may follow (deprecated: use stop)")
+	c.Flags().BoolVarP(&savepoint, "withSavepoint", "s", false, "take a savepoint first, in the directory that may follow (deprecated: use stop)")
 	a.tells(c)
 	return c
 }
 
-// cancelWithSavepoint takes "[folder] <job id>".
+// cancelWithSavepoint takes "[folder] <job>".
 func (a *app) cancelWithSavepoint(ctx context.Context, args []string) error {
 	a.say("DEPRECATION WARNING: Cancelling a job with savepoint is deprecated. Use \"stop\" instead.")
 	r, shown := rest.SavepointRequest{CancelJob: true}, "default savepoint directory"
@@ -53,7 +53,7 @@ func (a *app) cancelWithSavepoint(ctx context.Context, args []string) error {
 		}
 		r.Target, shown, args = target, args[0], args[1:]
 	}
-	id, err := parseJobID(args, "cancel a job")
+	id, err := a.jobID(ctx, args, "cancel a job")
 	if err != nil {
 		return err
 	}

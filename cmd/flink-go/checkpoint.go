@@ -14,18 +14,18 @@ import (
 func newCheckpoint(a *app) *cobra.Command {
 	var full bool
 	c := &cobra.Command{
-		Use:     "checkpoint [options] <job id>",
-		Short:   "Take a checkpoint of a running job now",
-		Example: "  flink-go checkpoint --full 5b0c1a2d3e4f5061728394a5b6c7d8e9",
+		Use:     "checkpoint [options] <job>",
+		Short:   "Trigger a checkpoint of a running job",
+		Example: "  flink-go checkpoint --full orders",
 		RunE: func(c *cobra.Command, args []string) error {
-			id, err := parseJobID(args, "trigger a checkpoint")
+			id, err := a.jobID(c.Context(), args, "trigger a checkpoint")
 			if err != nil {
 				return err
 			}
 			return a.checkpoint(c.Context(), id, full)
 		},
 	}
-	c.Flags().BoolVar(&full, "full", false, "share no file with earlier checkpoints")
+	c.Flags().BoolVar(&full, "full", false, "take a full checkpoint, which shares no file with earlier ones")
 	a.tells(c)
 	return c
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
-	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
@@ -85,20 +84,4 @@ func (a *app) connect(c *conf.Config, address string) (*rest.Client, error) {
 		return nil, usageError{err}
 	}
 	return client, nil
-}
-
-// parseJobID reads the one argument of verbs that take a job.
-func parseJobID(args []string, what string) (core.JobID, error) {
-	switch len(args) {
-	case 0:
-		return core.JobID{}, usage("Missing JobID. Specify a JobID to %s.", what)
-	case 1:
-	default:
-		return core.JobID{}, usage("one JobID is expected, but got %q too", args[1])
-	}
-	id, err := core.ParseJobID(args[0])
-	if err != nil {
-		return id, usage("Cannot parse JobID from %q. The expected format is [0-9a-fA-F]{32}, e.g. %s.", args[0], "fd72014d4c864993a2e5a9287b4a9c5d")
-	}
-	return id, nil
 }

@@ -11,10 +11,16 @@ import (
 // completeJobs has the shell offer the jobs of the cluster for each verb that takes one.
 func (a *app) completeJobs(root *cobra.Command) {
 	for _, c := range root.Commands() {
-		if strings.Contains(c.Use, "job id") && !strings.Contains(c.Use, "<program>") { // which comes first
+		if takesJob(c.Use) {
 			c.ValidArgsFunction = a.jobIDs
 		}
 	}
+}
+
+// takesJob tells whether the first argument in a usage line is a job.
+func takesJob(use string) bool {
+	before, _, found := strings.Cut(strings.Replace(use, "[job", "<job", 1), "<job")
+	return found && !strings.Contains(before, "<program>")
 }
 
 // completeTimeout is how long somebody who has pressed the tabulator waits for a cluster that does not answer.

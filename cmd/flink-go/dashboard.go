@@ -10,7 +10,7 @@ func newDashboard(a *app) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:     "dashboard",
-		Short:   "Print the address of the dashboard; where a token is needed, one that signs a browser in",
+		Short:   "Print the dashboard's URL, as a sign-in link if the cluster requires a token",
 		Example: "  flink-go dashboard",
 		Args:    noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

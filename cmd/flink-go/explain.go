@@ -12,13 +12,13 @@ import (
 func newExplain(a *app) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
-		Use:   "explain [options] <job id>",
-		Short: "Say in one sentence why a job is slow, behind or not firing",
-		Long: "Says why a job is slow, behind or not firing, and by which vertex, metric and value one sees it. A vertex that holds the others back is\n" +
-			"watched for a second to say what it does.",
-		Example: "  flink-go explain 5b0c1a2d3e4f5061728394a5b6c7d8e9",
+		Use:   "explain [options] <job>",
+		Short: "Diagnose why a job is slow, stalled or not producing results",
+		Long: "Prints each finding with the vertex, metric and value that show it. A job is reported as healthy only while its\n" +
+			"input, watermark, output and checkpoints advance. A bottleneck vertex is profiled for one second.",
+		Example: "  flink-go explain orders",
 		RunE: func(c *cobra.Command, args []string) error {
-			id, err := parseJobID(args, "explain it")
+			id, err := a.jobID(c.Context(), args, "explain it")
 			if err != nil {
 				return err
 			}
@@ -34,14 +34,16 @@ func newExplain(a *app) *cobra.Command {
 			if asJSON {
 				return printJSON(a.out, e)
 			}
-			a.say("%s", printable(e.Sentence))
-			if proof := proofOf(&e); proof != "" {
-				a.say("%s", proof)
+			for _, found := range append([]rest.Explanation{e}, e.Also...) {
+				a.say("%s", printable(found.Sentence))
+				if proof := proofOf(&found); proof != "" {
+					a.say("%s", proof)
+				}
 			}
 			return nil
 		},
 	}
-	c.Flags().BoolVar(&asJSON, "json", false, "print it for programs")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return c
 }
 

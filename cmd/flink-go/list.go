@@ -46,8 +46,8 @@ func newList(a *app) *cobra.Command {
 	f := c.Flags()
 	f.BoolVarP(&running, "running", "r", false, "running jobs only")
 	f.BoolVarP(&scheduled, "scheduled", "s", false, "scheduled jobs only")
-	f.BoolVarP(&all, "all", "a", false, "terminated jobs too")
-	f.BoolVar(&asJSON, "json", false, "as JSON, in the shape of GET /jobs/overview")
+	f.BoolVarP(&all, "all", "a", false, "include terminated jobs")
+	f.BoolVar(&asJSON, "json", false, "print JSON, in the shape of GET /jobs/overview")
 	return c
 }
 

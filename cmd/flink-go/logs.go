@@ -14,22 +14,26 @@ import (
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/joblog"
 )
 
 func newLogs(a *app) *cobra.Command {
 	var taskManager string
-	var list, follow, asJSON bool
+	var list, follow, asJSON, stdout bool
 	c := &cobra.Command{
-		Use:   "logs [--taskmanager id] [file]",
-		Short: "Print a log of the JobManager or a TaskManager",
-		Example: "  flink-go logs -f                        # of the JobManager, as it is written\n" +
-			"  flink-go logs --taskmanager host:port-id -l",
+		Use:   "logs [options] [job | file]",
+		Short: "Print the logs and output of a job, or a log file of the JobManager or a TaskManager",
+		Long: "With a job, merges the logs and printed output of its workers on all TaskManagers. Each line begins with the\n" +
+			"worker's host and number. Otherwise prints a log file, by default the JobManager's own.",
+		Example: "  flink-go logs -f orders\n  flink-go logs --stdout orders\n  flink-go logs --taskmanager host:port-id -l",
 		Args: func(c *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 1:
-				return usage("%s takes one file, but got %q too", c.CommandPath(), args[1])
+				return usage("%s takes one job or file, but got %q too", c.CommandPath(), args[1])
 			case list && follow:
 				return usage("%s: --list and --follow exclude each other", c.CommandPath())
+			case stdout && (len(args) == 0 || list || taskManager != ""):
+				return usage("%s: --stdout needs a job, and excludes --list and --taskmanager", c.CommandPath())
 			case asJSON && !list:
 				return usage("%s: --json goes with --list: a log is text", c.CommandPath())
 			}
@@ -42,6 +46,19 @@ func newLogs(a *app) *cobra.Command {
 			}
 			defer client.Close()
 			id := core.ResourceID(taskManager)
+			noJob := error(nil)
+			if !list && id == "" && len(args) == 1 {
+				r := &joblog.Reader{Client: client}
+				if stdout {
+					r.Stream = rest.Stdout
+				}
+				if r.Job, noJob = a.lookUpJob(c.Context(), args[0]); noJob == nil {
+					return a.jobLogs(c.Context(), r, follow)
+				}
+				if stdout || !errors.Is(noJob, errNoJob) {
+					return noJob
+				}
+			}
 			if !list {
 				out := a.tamed() // programs write to logs, too
 				name := ""
@@ -49,9 +66,14 @@ func newLogs(a *app) *cobra.Command {
 					name = args[0]
 				}
 				if follow {
-					return followLog(c.Context(), client, id, name, out, a.err)
+					err = followLog(c.Context(), client, id, name, out, a.err)
+				} else {
+					err = client.Log(c.Context(), id, name, out)
 				}
-				return client.Log(c.Context(), id, name, out)
+				if core.KindOf(err) == core.NotFound {
+					return errors.Join(err, noJob)
+				}
+				return err
 			}
 			files, err := client.Logs(c.Context(), id)
 			if err != nil {
@@ -67,10 +89,11 @@ func newLogs(a *app) *cobra.Command {
 			return w.Flush()
 		},
 	}
-	c.Flags().StringVar(&taskManager, "taskmanager", "", "of this TaskManager instead of the JobManager")
+	c.Flags().StringVar(&taskManager, "taskmanager", "", "read this TaskManager's files instead of the JobManager's")
 	c.Flags().BoolVarP(&list, "list", "l", false, "list the files")
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on with what is added, until interrupted")
-	c.Flags().BoolVar(&asJSON, "json", false, "the list as JSON")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "follow the log until interrupted, or until the job ends")
+	c.Flags().BoolVar(&asJSON, "json", false, "print the list as JSON")
+	c.Flags().BoolVar(&stdout, "stdout", false, "print only the job's standard output, without prefixes")
 	return c
 }
 

@@ -104,7 +104,7 @@ func newRoot(a *app) *cobra.Command {
 	root.Flags().BoolP("version", "v", false, "print the version")
 	root.AddCommand(
 		newRun(a), newInfo(a), newList(a), newCancel(a), newStop(a), newSavepoint(a), newCheckpoint(a), newRescale(a), newCheck(a), newTop(a),
-		newExplain(a), newTap(a), newTopics(a),
+		newExplain(a), newState(a), newTap(a), newTopics(a),
 		newCluster(a), newRegistry(a), newCerts(a), newDashboard(a), newConfig(a), newLogs(a), newVersion(a), newJobManager(a), newTaskManager(a),
 	)
 	a.completeJobs(root)

@@ -17,13 +17,13 @@ func newRescale(a *app) *cobra.Command {
 		detached    bool
 	)
 	c := &cobra.Command{
-		Use:     "rescale -p <parallelism> <job id>",
-		Short:   "Let a running job go on with another parallelism",
-		Example: "  flink-go rescale -p 4 5b0c1a2d3e4f5061728394a5b6c7d8e9",
-		Long: `Takes a checkpoint of the job and lets it go on from it with another parallelism. Operators that set their own parallelism
-keep it. If that is not possible the job runs on as it was.`,
+		Use:     "rescale -p <parallelism> <job>",
+		Short:   "Change the parallelism of a running job",
+		Example: "  flink-go rescale -p 4 orders",
+		Long: `Takes a checkpoint and restores the job from it with the new parallelism. Operators that set their own parallelism
+keep it. If rescaling fails, the job continues with its old parallelism.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			id, err := parseJobID(args, "rescale a job")
+			id, err := a.jobID(c.Context(), args, "rescale a job")
 			if err != nil {
 				return err
 			}

@@ -19,10 +19,10 @@ func newSavepoint(a *app) *cobra.Command {
 		format   string
 	)
 	c := &cobra.Command{
-		Use:   "savepoint [options] <job id> [target folder]",
-		Short: "Take a savepoint of a running job, or remove one",
-		Example: "  flink-go savepoint 5b0c1a2d3e4f5061728394a5b6c7d8e9 /save\n  flink-go savepoint -d /save/savepoint-5b0c1a-0123456789ab\n" +
-			"  flink-go savepoint --json 5b0c1a2d3e4f5061728394a5b6c7d8e9 | jq -r .savepoint",
+		Use:   "savepoint [options] <job> [target directory]",
+		Short: "Take a savepoint of a running job, or dispose of one",
+		Example: "  flink-go savepoint orders /save\n  flink-go savepoint -d /save/savepoint-5b0c1a-0123456789ab\n" +
+			"  flink-go savepoint --json orders | jq -r .savepoint",
 		RunE: func(c *cobra.Command, args []string) error {
 			if dispose != "" {
 				if len(args) > 0 {
@@ -30,7 +30,7 @@ func newSavepoint(a *app) *cobra.Command {
 				}
 				return a.disposeSavepoint(c.Context(), dispose)
 			}
-			id, target, err := jobAndTarget(args, "Missing JobID. Specify a Job ID to trigger a savepoint.")
+			id, target, err := a.jobAndTarget(c.Context(), args, "Missing JobID. Specify a Job ID to trigger a savepoint.")
 			if err != nil {
 				return err
 			}
@@ -41,20 +41,22 @@ func newSavepoint(a *app) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.BoolVar(&detached, "detached", false, "do not wait")
+	f.BoolVar(&detached, "detached", false, "return without waiting for the savepoint")
 	f.StringVarP(&dispose, "dispose", "d", "", "remove the savepoint at this `path` instead")
 	f.StringVar(&format, "type", "canonical", "canonical (for every state backend, release and parallelism) or native")
-	f.StringP("jarfile", "j", "", "taken for compatibility, has no effect")
+	f.StringP("jarfile", "j", "", "accepted for compatibility with Flink; has no effect")
 	a.tells(c)
 	return c
 }
 
 // jobAndTarget reads a job id, and a folder that may follow it.
-func jobAndTarget(args []string, missing string) (id core.JobID, target string, err error) {
+func (a *app) jobAndTarget(
+	ctx context.Context, args []string, missing string,
+) (id core.JobID, target string, err error) {
 	if len(args) == 0 {
 		return id, "", usage("%s", missing)
 	}
-	if id, err = parseJobID(args[:1], ""); err != nil || len(args) == 1 {
+	if id, err = a.jobID(ctx, args[:1], ""); err != nil || len(args) == 1 {
 		return id, "", err
 	}
 	if len(args) > 2 {

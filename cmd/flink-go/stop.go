@@ -16,11 +16,11 @@ func newStop(a *app) *cobra.Command {
 		detached bool
 	)
 	c := &cobra.Command{
-		Use:     "stop [options] <job id>",
+		Use:     "stop [options] <job>",
 		Short:   "Stop a job with a savepoint",
-		Example: "  flink-go stop -p /save 5b0c1a2d3e4f5061728394a5b6c7d8e9",
+		Example: "  flink-go stop -p /save orders",
 		RunE: func(c *cobra.Command, args []string) error {
-			id, err := parseJobID(args, "stop a job")
+			id, err := a.jobID(c.Context(), args, "stop a job")
 			if err != nil {
 				return err
 			}
@@ -36,9 +36,9 @@ func newStop(a *app) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.StringVarP(&r.Target, "savepointPath", "p", "", "`folder` to put the savepoint into (default: execution.checkpointing.savepoint-dir)")
-	f.BoolVarP(&r.Drain, "drain", "d", false, "end event time first: windows and timers fire; the job cannot go on from the savepoint as if it had not ended")
-	f.BoolVar(&detached, "detached", false, "do not wait")
+	f.StringVarP(&r.Target, "savepointPath", "p", "", "`directory` for the savepoint (default: execution.checkpointing.savepoint-dir)")
+	f.BoolVarP(&r.Drain, "drain", "d", false, "advance the watermark to its maximum first, so all windows and timers fire; use it only if the job will not be resumed")
+	f.BoolVar(&detached, "detached", false, "return without waiting for the savepoint")
 	f.StringVar(&r.Format, "type", "canonical", "canonical (for every state backend, release and parallelism) or native")
 	a.tells(c)
 	return c

@@ -80,7 +80,7 @@ type outcome struct {
 
 // tells gives --json to a verb that changes something: what it says goes to standard error then, and its outcome to standard output.
 func (a *app) tells(c *cobra.Command) {
-	asJSON := c.Flags().Bool("json", false, "print the outcome as JSON, and the rest to standard error")
+	asJSON := c.Flags().Bool("json", false, "print the result as JSON, and other messages to standard error")
 	c.PreRun = func(*cobra.Command, []string) {
 		if *asJSON {
 			a.outcomes, a.out = a.out, a.err

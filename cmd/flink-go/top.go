@@ -27,6 +27,8 @@ type topJob struct {
 	Duration int64          `json:"duration"` // ms
 	Waiting  string         `json:"waiting,omitempty"`
 	Restarts int            `json:"restarts"`
+	Health   string         `json:"health,omitempty"`
+	Finding  string         `json:"finding,omitempty"` // why it is not healthy
 	Vertices []topVertex    `json:"vertices"`
 }
 
@@ -42,6 +44,7 @@ type topVertex struct {
 	Backpressured float64       `json:"backpressured-percent"`
 	Idle          float64       `json:"idle-percent"` // of the least idle one
 	Watermark     *int64        `json:"watermark"`    // the least, in ms since 1970; nil: none yet
+	Lag           *int64        `json:"lag"`          // ms by which it trailed the clock when it was read
 }
 
 // topView is one look at a cluster.
@@ -55,25 +58,21 @@ func newTop(a *app) *cobra.Command {
 	var interval time.Duration
 	var once, asJSON bool
 	c := &cobra.Command{
-		Use:   "top [job id]",
-		Short: "Show jobs and vertices with rates, load and watermarks, as they change",
-		Long: "Shows jobs that have not ended, and their vertices: records per second, how much of its time the busiest subtask works, is held back by\n" +
-			"who reads from it, or waits for input, and how far the watermark is behind. Without a terminal it shows them once.",
+		Use:   "top [job]",
+		Short: "Show live rates, load, watermark lag and health of running jobs",
+		Long: "Shows each running job's health and, per vertex, records per second, the share of time that its subtasks are\n" +
+			"busy, backpressured (held) or idle, and how far the watermark trails the clock. Without a terminal it prints once.",
 		Example: "  flink-go top\n  flink-go top --json | jq '.jobs[].vertices[] | {name, \"busy-percent\"}'",
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return nil
-			}
-			_, err := parseJobID(args, "show it")
-			return err
-		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if interval < 100*time.Millisecond {
 				return usage("%s: --interval %v: at least 100ms", c.CommandPath(), interval)
 			}
 			var only core.JobID
 			if len(args) > 0 {
-				only, _ = core.ParseJobID(args[0]) // Args has parsed it
+				var err error
+				if only, err = a.jobID(c.Context(), args, "show it"); err != nil {
+					return err
+				}
 			}
 			client, err := a.client()
 			if err != nil {
@@ -96,9 +95,9 @@ func newTop(a *app) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.DurationVar(&interval, "interval", 2*time.Second, "between two looks")
-	f.BoolVar(&once, "once", false, "one look, although this is a terminal")
-	f.BoolVar(&asJSON, "json", false, "one look, as JSON")
+	f.DurationVar(&interval, "interval", 2*time.Second, "time between refreshes")
+	f.BoolVar(&once, "once", false, "print once and exit, even on a terminal")
+	f.BoolVar(&asJSON, "json", false, "print once, as JSON")
 	return c
 }
 
@@ -153,6 +152,7 @@ func look(ctx context.Context, client *rest.Client, only core.JobID) (topView, e
 	if err != nil {
 		return v, err
 	}
+	health, _ := client.Health(ctx) // older clusters have none
 	found := only == core.JobID{}
 	for _, j := range jobs {
 		if only != (core.JobID{}) && j.ID != only {
@@ -167,9 +167,15 @@ func look(ctx context.Context, client *rest.Client, only core.JobID) (topView, e
 		if p, err := client.Progress(ctx, j.ID); err == nil {
 			t.Waiting, t.Restarts = p.Waiting, p.Restarts
 		}
+		if i := slices.IndexFunc(health, func(h rest.JobHealth) bool { return h.ID == j.ID }); i >= 0 {
+			if t.Health = health[i].Health; health[i].Cause != "none" {
+				t.Finding = health[i].Sentence
+			}
+		}
+		marks, _ := client.JobWatermarks(ctx, j.ID) // without them, watermarks are shown as unknown
 		if details, err := client.Job(ctx, j.ID); err == nil {
 			for _, x := range details.Vertices {
-				t.Vertices = append(t.Vertices, lookAt(ctx, client, j.ID, x))
+				t.Vertices = append(t.Vertices, lookAt(ctx, client, j.ID, x, marks))
 			}
 		}
 		v.Jobs = append(v.Jobs, t)
@@ -181,7 +187,7 @@ func look(ctx context.Context, client *rest.Client, only core.JobID) (topView, e
 }
 
 // lookAt asks for the metrics of a vertex; those that cannot be had are not known.
-func lookAt(ctx context.Context, client *rest.Client, job core.JobID, x rest.Vertex) topVertex {
+func lookAt(ctx context.Context, client *rest.Client, job core.JobID, x rest.Vertex, marks []rest.VertexWatermark) topVertex {
 	const unknown = -1
 	v := topVertex{ID: x.ID, Name: x.Name, Parallelism: x.Parallelism, Running: x.Tasks[core.ExecutionRunning.String()],
 		In: unknown, Out: unknown, Busy: unknown, Backpressured: unknown, Idle: unknown}
@@ -207,13 +213,9 @@ func lookAt(ctx context.Context, client *rest.Client, job core.JobID, x rest.Ver
 			}
 		}
 	}
-	marks, err := client.Watermarks(ctx, job, x.ID)
-	if err != nil {
-		return v
-	}
 	for _, m := range marks {
-		if at, err := strconv.ParseInt(m.Value, 10, 64); err == nil && (v.Watermark == nil || at < *v.Watermark) {
-			v.Watermark = &at
+		if at, err := strconv.ParseInt(m.Watermark, 10, 64); err == nil && m.ID == x.ID {
+			v.Watermark, v.Lag = &at, m.Lag
 		}
 	}
 	return v
@@ -235,11 +237,17 @@ func (v topView) text(width, height int) []byte {
 		if j.Waiting != "" {
 			_, _ = fmt.Fprintf(&b, ", waits: %s", printable(j.Waiting))
 		}
+		if j.Health != "" {
+			_, _ = fmt.Fprintf(&b, ", %s", printable(j.Health))
+		}
+		if j.Finding != "" {
+			_, _ = fmt.Fprintf(&b, "\n%s", printable(j.Finding))
+		}
 		_, _ = fmt.Fprintln(&b)
 		_, _ = fmt.Fprintln(w, "running\tin/s\tout/s\tbusy\theld\tidle\tlag\t  vertex")
 		for _, x := range j.Vertices {
 			_, _ = fmt.Fprintf(w, "%d/%d\t%s\t%s\t%s\t%s\t%s\t%s\t  %s\n", x.Running, x.Parallelism, rate(x.In), rate(x.Out),
-				percent(x.Busy), percent(x.Backpressured), percent(x.Idle), lag(x.Watermark, v.At), printable(x.Name))
+				percent(x.Busy), percent(x.Backpressured), percent(x.Idle), x.lag(v.At), printable(x.Name))
 		}
 	}
 	_ = w.Flush()
@@ -283,7 +291,8 @@ func percent(n float64) string {
 }
 
 // lag is how far a watermark is behind the clock; that of an input that has ended is not behind.
-func lag(watermark *int64, now int64) string {
+func (x topVertex) lag(now int64) string {
+	watermark := x.Watermark
 	switch {
 	case watermark == nil || *watermark == math.MinInt64:
 		return "-"
@@ -291,6 +300,9 @@ func lag(watermark *int64, now int64) string {
 		return "end"
 	}
 	d := time.Duration(now-*watermark) * time.Millisecond
+	if x.Lag != nil { // exact, however old the reading is; older clusters report none
+		d = time.Duration(*x.Lag) * time.Millisecond
+	}
 	if d < 0 {
 		return "0s" // event time runs ahead
 	}

@@ -24,10 +24,11 @@ func TestTopText(t *testing.T) {
 		Name: "evil\x1b[2Jname", State: core.JobRunning, Duration: 61_000, Restarts: 2, Waiting: "slots\n", Vertices: []topVertex{
 			{Name: "source", Parallelism: 2, Running: 2, In: 0, Out: 12_345, Busy: 100, Backpressured: 42, Idle: 0, Watermark: &none},
 			{Name: "window\x07", Parallelism: 2, Running: 1, In: 12_345_678, Out: -1, Busy: -1, Backpressured: -1, Idle: -1, Watermark: &mark},
+			{Name: "fresh", Watermark: &mark, Lag: new(int64(1200))},
 			{Name: "sink", Parallelism: 2, Watermark: &ended},
 		}}}}
 	text := string(v.text(200, 100))
-	for _, want := range []string{"2 of 4 slots free", "RUNNING for 1m1s, 2 restarts, waits: slots", "12.3k  100%   42%    0%", "12.3M", "1m30s", "end", "2/2", "1/2"} {
+	for _, want := range []string{"2 of 4 slots free", "RUNNING for 1m1s, 2 restarts, waits: slots", "12.3k  100%   42%    0%", "12.3M", "1m30s", "1.2s  fresh", "end", "2/2", "1/2"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not in\n%s", want, text)
 		}

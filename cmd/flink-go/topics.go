@@ -17,7 +17,7 @@ func newTopics(a *app) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:     "topics [name]",
-		Short:   "List what jobs publish and read, or show one topic",
+		Short:   "List the topics of Job Pipelines, or show one",
 		Example: "  flink-go topics\n  flink-go topics shop.orders --json | jq .subtasks",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
@@ -59,7 +59,7 @@ func newTopics(a *app) *cobra.Command {
 func newTopicsForget(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "forget <topic> <subscriber>",
-		Short:   "Drop what a publisher keeps for a subscriber whose job will not come back",
+		Short:   "Discard the records that a publisher retains for a subscriber that will not return",
 		Example: "  flink-go topics forget shop.orders billing",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) != 2 {
@@ -90,7 +90,7 @@ func printTopics(out io.Writer, topics []rest.Topic) error {
 		return err
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "TOPIC\tJOB\tNAME\tSUBTASKS\tDELIVERY\tSUBSCRIBERS\tMOST LAG\tREADS")
+	_, _ = fmt.Fprintln(w, "TOPIC\tJOB\tNAME\tSUBTASKS\tDELIVERY\tSUBSCRIBERS\tMAX LAG\tREADS")
 	for _, t := range topics {
 		most := int64(0)
 		for _, x := range t.Subscribers {
@@ -126,14 +126,14 @@ func readsText(t rest.Topic) string {
 
 func printTopic(out io.Writer, t rest.Topic) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintf(w, "Topic\t%s\nJob\t%s (%s)\nDelivery\t%s\nOn slow\t%s; %s given up\nEpoch\t%d, final up to %d\nReads\t%s\nSubtasks\t%d of %d are registered\n\n",
+	_, _ = fmt.Fprintf(w, "Topic\t%s\nJob\t%s (%s)\nDelivery\t%s\nOn slow\t%s; %s dropped\nEpoch\t%d, final up to %d\nReads\t%s\nSubtasks\t%d of %d are registered\n\n",
 		printable(t.Name), publisher(t), orDash(t.JobName), orDash(t.Delivery), orDash(t.OnSlow), counted(int(t.Dropped), "subscriber"), t.Epoch, t.FinalEpoch, readsText(t), t.Registered, t.Parallelism)
 	_, _ = fmt.Fprintln(w, "SUBTASK\tADDRESS\tATTEMPT\tGENERATION")
 	for _, s := range t.Subtasks {
 		_, _ = fmt.Fprintf(w, "%d\t%s:%d\t%d\t%d\n", s.Subtask, printable(s.Host), s.Port, s.Attempt, s.Generation)
 	}
 	if len(t.Subscribers) > 0 {
-		_, _ = fmt.Fprintln(w, "\nSUBSCRIBER\tJOB\tNAME\tCONNECTED\tLAG\tNOT ACKNOWLEDGED\tEPOCH\tCREDIT")
+		_, _ = fmt.Fprintln(w, "\nSUBSCRIBER\tJOB\tNAME\tCONNECTED\tLAG\tUNACKNOWLEDGED\tEPOCH\tCREDIT")
 	}
 	for _, x := range t.Subscribers {
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\n", orDash(x.Name), x.Job, orDash(x.JobName), x.Connected, x.Lag, x.Unacknowledged, x.Epoch, conf.MemorySize(x.Credit))

@@ -95,7 +95,8 @@ var layers = map[string][]string{
 		"internal/drops", "internal/operators", "internal/state"},
 	"api/job": {"core", "conf", "graph", "rpc", "rpc/proto", "api/stream", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage",
 		"runtime/state/pebble", "runtime/task", "runtime/worker",
-		"internal/drops", "internal/accumulators"},
+		"internal/drops", "internal/accumulators",
+		"internal/joblog"},
 
 	"internal/operators": {"internal/flowcontrol", "core", "graph/operator", "graph/snapshot", "internal/drops", "internal/records", "internal/state",
 		"api/stream/state"},
@@ -112,9 +113,11 @@ var layers = map[string][]string{
 	"connectors/netty": {"internal/sharedregistry", "core", "graph/codec", "graph/operator", "api/stream", "api/stream/state", "internal/certs", "internal/frame", "internal/rawio"},
 	// Another store for topics, with its library.
 	"connectors/netty/zookeeper": {"core", "graph/operator", "api/stream", "connectors/netty"},
-	"web":                        {"core", "conf", "graph", "api/rest", "runtime/explain", "runtime/metrics", "runtime/metrics/jobs", "rpc", "rpc/proto", "scheduler", "runtime/blob", "runtime/registry", "internal/certs", "internal/landlock", "internal/rescale"},
+	"web": {"core", "conf", "graph", "api/rest", "runtime/explain", "runtime/metrics", "runtime/metrics/jobs", "rpc", "rpc/proto", "scheduler", "runtime/blob", "runtime/registry", "internal/certs", "internal/landlock", "internal/rescale",
+		"internal/drops"},
 	"cmd/": {"core", "conf", "graph", "graph/compat", "internal/certs", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage/all",
-		"runtime/registry", "runtime/registry/node", "cmd/internal/members", "cmd/internal/tracing", "runtime/metrics/jobs", "runtime/metrics/traces"},
+		"runtime/registry", "runtime/registry/node", "cmd/internal/members", "cmd/internal/tracing", "runtime/metrics/jobs", "runtime/metrics/traces",
+		"internal/joblog", "internal/stateview"},
 	"examples/": {"api/stream", "api/stream/state", "api/stream/window", "api/job", "connectors/", "examples/internal/result"},
 	"internal/": {"core"},
 	"test/": {"core", "api/rest", "api/job", "api/stream", "api/stream/state", "api/stream/window", "connectors/", "runtime/checkpoint/storage/s3",
@@ -130,6 +133,9 @@ var layers = map[string][]string{
 
 	"internal/sources":      {"core", "graph/operator", "graph/snapshot", "rpc/proto", "internal/operators"},
 	"internal/accumulators": {"core", "graph", "rpc/proto"},
+	"internal/joblog":       {"core", "api/rest"},
+	"internal/stateview": {"core", "graph/snapshot", "internal/serde", "internal/state", "rpc/proto",
+		"runtime/checkpoint/statefile"},
 	"internal/drops": {"core", "graph/operator",
 		"internal/accumulators"},
 

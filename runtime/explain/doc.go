@@ -8,5 +8,6 @@
 //	facts.Samples = ... // of that vertex, if there is one
 //	finding := explain.Explain(facts)
 //
-// Read facts.go first, then explain.go; stacks.go tells what a task does from where it was seen.
+// A job is healthy only on evidence that input, watermark, output and checkpoints advance (progress.go). Read facts.go
+// first, then explain.go. operators.go has the causes that operators report, and stacks.go classifies profile samples.
 package explain

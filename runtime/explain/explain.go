@@ -34,7 +34,41 @@ const (
 	IdleSource        Cause = "idle-source"
 	BusySource        Cause = "busy-source"
 	BusyVertex        Cause = "busy-vertex" // it is not known what with
+
+	SlotFailure        Cause = "slot-failure" // a TaskManager cannot start a slot
+	LateRecords        Cause = "late-records"
+	SkippedRecords     Cause = "skipped-records"
+	MissingPublisher   Cause = "missing-publisher"
+	MissingSubscriber  Cause = "missing-subscriber"
+	PipelineBufferFull Cause = "pipeline-buffer-full"
+	GrowingLag         Cause = "growing-lag"
+	NoInput            Cause = "no-input"
+	NoOutput           Cause = "no-output"
+	WatermarkStalled   Cause = "watermark-stalled"
+	Stalled            Cause = "stalled" // backpressure without a known origin
+	Unknown            Cause = "unknown" // there are no current metrics
 )
+
+// Health sums a cause up in one word: healthy, starting, idle, slow, dropping, stalled, failing, unknown or ended.
+func (c Cause) Health() string {
+	switch c {
+	case None:
+		return "healthy"
+	case Ended, Starting, Unknown, Stalled:
+		return string(c)
+	case NoInput, NoOutput:
+		return "idle"
+	case LateRecords, SkippedRecords:
+		return "dropping"
+	case Failures, CheckpointFailure, SlotFailure:
+		return "failing"
+	case MissingSlots, MissingPublisher, MissingSubscriber, PipelineBufferFull,
+		CheckpointStuck, IdleSource, WatermarkStalled:
+		return string(Stalled)
+	default:
+		return "slow"
+	}
+}
 
 // Finding is the answer, with its proof.
 type Finding struct {
@@ -101,14 +135,29 @@ func (v *Vertex) busiestIndex() int {
 	return best
 }
 
-// Explain says why the job is slow, behind or not firing; the Cause is None if it is not.
-func Explain(f *Facts) Finding {
-	for _, why := range []func(*Facts) (Finding, bool){status, bottleneck, exchange, eventTime, stuck, checkpoint} {
-		if found, ok := why(f); ok {
-			return found
+// Explain returns the most important finding. Its Cause is None only if there is evidence of progress.
+func Explain(f *Facts) Finding { return Findings(f)[0] }
+
+// Findings returns at least one finding, the most important first.
+func Findings(f *Facts) []Finding {
+	if found, ok := status(f); ok {
+		return []Finding{found}
+	}
+	var all []Finding
+	for _, check := range []func(*Facts) (Finding, bool){
+		publisher, pipelineBuffer, dropping, failedCheckpoint, bottleneck, exchange, eventTime, lagging, stuck, slowCheckpoint,
+	} {
+		if found, ok := check(f); ok {
+			all = append(all, found)
 		}
 	}
-	return Finding{Cause: None, Vertex: -1, Subtask: -1, Sentence: "Nothing holds the job back: its tasks have time left, and event time is not held up."}
+	if len(all) > 0 {
+		return all
+	}
+	if found, ok := progress(f); ok {
+		return []Finding{found}
+	}
+	return []Finding{healthy(f)}
 }
 
 // status explains a job that does not run as a whole.
@@ -120,14 +169,17 @@ func status(f *Facts) (Finding, bool) {
 		if f.Status == core.JobFailed {
 			whole.Sentence = fmt.Sprintf("The job has failed: %s.", firstLine(f.Failure))
 		}
+	case strings.HasPrefix(f.Waiting, "slots:") && strings.Contains(f.Waiting, "cannot start a slot"):
+		whole.Cause, whole.Sentence = SlotFailure, fmt.Sprintf("The job waits for %s.", f.Waiting)
+		whole.Metric = "taskSlotsAvailable"
 	case strings.HasPrefix(f.Waiting, "slots:"):
 		whole.Cause, whole.Sentence = MissingSlots, fmt.Sprintf("The job waits for %s: start more TaskManagers, or lower its parallelism.", f.Waiting)
 		whole.Metric = "taskSlotsAvailable"
 	case f.Status == core.JobRestarting || f.Status == core.JobFailing || f.Restarts > 2 && f.Now-f.FailedAt < time.Minute.Milliseconds():
-		whole.Cause, whole.Sentence = Failures, fmt.Sprintf("The job fails again and again, and has restarted %d times, because of: %s.", f.Restarts, firstLine(f.Failure))
+		whole.Cause, whole.Sentence = Failures, fmt.Sprintf("The job keeps failing and has restarted %d times because of: %s.", f.Restarts, firstLine(f.Failure))
 		whole.Metric, whole.Value, whole.Since = "numRestarts", float64(f.Restarts), f.FailedAt
 	case f.Status != core.JobRunning:
-		whole.Cause, whole.Sentence = Starting, fmt.Sprintf("The job does not run yet: it is %s.", f.Status)
+		whole.Cause, whole.Sentence = Starting, fmt.Sprintf("The job is not running yet: it is %s.", f.Status)
 		if f.Waiting != "" {
 			whole.Sentence = fmt.Sprintf("The job is %s and waits for %s.", f.Status, f.Waiting)
 		}
@@ -185,6 +237,9 @@ func bottleneck(f *Facts) (Finding, bool) {
 	found := Finding{Cause: BusyVertex, Vertex: i, Subtask: -1, Metric: "busyTimeMsPerSecond", Value: 1000 * t.Busy, Since: t.Since}
 	say := func(cause Cause, format string, args ...any) (Finding, bool) {
 		found.Cause, found.Sentence = cause, fmt.Sprintf("%s holds the job back: ", v.Name)+fmt.Sprintf(format, args...)
+		if t.InputAt > 0 && f.ago(t.InputAt) >= overdue {
+			found.Sentence += fmt.Sprintf(" Subtask %d has processed no record %s.", at, f.since(t.InputAt))
+		}
 		return found, true
 	}
 	s := tally(f.Samples)
@@ -206,7 +261,7 @@ func bottleneck(f *Facts) (Finding, bool) {
 	case s.share(locks) >= enough:
 		return say(LockContention, "%s spends %s of its time waiting for a lock that others hold.", most(s.functions[locks]), percent(s.share(locks)))
 	case s.share(asks) >= enough:
-		return say(SlowLookup, "all its asynchronous calls are under way, and it waits for their answers.")
+		return say(SlowLookup, "its asynchronous calls are at capacity, and it waits for their responses.")
 	case s.share(computes, waits) >= enough && 2*s.sinks >= s.by[computes]+s.by[waits]:
 		return say(SlowSink, "its sink takes %s of the time, in %s%s.", percent(s.share(computes, waits)), cmp.Or(most(s.functions[waits]), most(s.functions[computes])), s.waitsIn())
 	case s.share(waits) >= enough:
@@ -217,9 +272,9 @@ func bottleneck(f *Facts) (Finding, bool) {
 	case s.share(computes) >= enough:
 		return say(SlowFunction, "%s takes %s of the time of its tasks.", most(s.functions[computes]), percent(s.share(computes)))
 	case len(v.Inputs) == 0:
-		return say(BusySource, "this source gives all it can, and what is behind it has time left.")
+		return say(BusySource, "this source reads at its maximum rate, and downstream vertices have spare capacity.")
 	default:
-		return say(BusyVertex, "its busiest subtask works %s of the time.", percent(t.Busy))
+		return say(BusyVertex, "its busiest subtask is busy %s of the time.", percent(t.Busy))
 	}
 }
 
@@ -230,7 +285,7 @@ func exchange(f *Facts) (Finding, bool) {
 		for k := range v.Subtasks {
 			if t := &v.Subtasks[k]; t.Held >= held && v.smallBuffers(t) {
 				return Finding{Cause: SmallBuffers, Vertex: i, Subtask: k, Metric: "numBuffersOutPerSecond", Value: t.BuffersOut, Since: t.Since,
-					Sentence: fmt.Sprintf("%s waits %s of the time for room, though those behind it have time left: it sends buffers with %.1f records each, which are too small (taskmanager.memory.segment-size).",
+					Sentence: fmt.Sprintf("%s is backpressured %s of the time although downstream vertices have spare capacity: it sends buffers with %.1f records each, which are too small (taskmanager.memory.segment-size).",
 						v.Name, percent(t.Held), t.RecordsOut/t.BuffersOut)}, true
 			}
 		}
@@ -268,45 +323,62 @@ func (v *Vertex) smallBuffers(t *Subtask) bool {
 	return t.BuffersOut >= manyBuffers && t.RecordsOut < fewRecords*t.BuffersOut
 }
 
-// eventTime explains windows and timers that do not fire: a source that is silent holds all others back.
+// eventTime explains windows and timers that do not fire because one subtask holds back the watermark of a vertex whose
+// other inputs are ahead. Vertices are in topological order, so the first such subtask is the origin.
 func eventTime(f *Facts) (Finding, bool) {
-	last, first := -1, NoWatermark // vertex and subtask that are furthest behind, and the event time of the one that is ahead
-	sub := -1
-	for i := range f.Vertices {
-		v := &f.Vertices[i]
-		if len(v.Inputs) > 0 {
-			continue
+	for _, v := range f.Vertices {
+		reached, ahead := maxWatermark, NoWatermark
+		for _, t := range v.Subtasks {
+			reached = min(reached, t.InWatermark)
 		}
-		for k := range v.Subtasks {
-			t := &v.Subtasks[k]
-			first = max(first, t.OutWatermark)
-			if last < 0 || t.OutWatermark < f.Vertices[last].Subtasks[sub].OutWatermark {
-				last, sub = i, k
+		for _, up := range v.Inputs {
+			for _, t := range f.Vertices[up].Subtasks {
+				ahead = max(ahead, t.OutWatermark)
+			}
+		}
+		for _, up := range v.Inputs {
+			// An input without any event time, such as a stream of rules, is no fault while results flow.
+			if !f.Vertices[up].timed() && f.output().rate > 0 {
+				continue
+			}
+			for k, t := range f.Vertices[up].Subtasks {
+				// A subtask that the vertex has overtaken is idle, and is not waited for.
+				still := f.ago(max(t.WatermarkAt, t.Started))
+				if t.OutWatermark < ahead && t.OutWatermark >= reached && still >= silent && t.Held < held {
+					if found, ok := holder(f, up, k, ahead); ok {
+						return found, true
+					}
+				}
 			}
 		}
 	}
-	if last < 0 || first == NoWatermark {
-		return Finding{}, false
-	}
-	t := &f.Vertices[last].Subtasks[sub]
-	quiet := time.Duration(t.Silent) * time.Millisecond
-	if t.OutWatermark >= first || first == maxWatermark && t.OutWatermark == maxWatermark || quiet < silent || !f.heldAt(last, t.OutWatermark) {
-		return Finding{}, false
-	}
+	return Finding{}, false
+}
+
+// holder describes a subtask whose watermark is waited for; ahead is that of the furthest of its peers.
+func holder(f *Facts, vertex, subtask int, ahead int64) (Finding, bool) {
+	v := &f.Vertices[vertex]
+	t := &v.Subtasks[subtask]
 	where := "has not begun"
 	if t.OutWatermark != NoWatermark {
 		where = "stands at " + clock(t.OutWatermark)
 	}
-	return Finding{Cause: IdleSource, Vertex: last, Subtask: sub, Metric: "sourceIdleTime", Value: float64(t.Silent), Since: f.Now - t.Silent,
-		Sentence: fmt.Sprintf("Event time %s, so windows and timers do not fire: subtask %d of %s has had no record for %s, and is waited for (WatermarkStrategy.Idle says how long).",
-			where, sub, f.Vertices[last].Name, quiet.Round(time.Second))}, true
-}
-
-// heldAt tells whether the event time of a vertex behind a source has come no further than that.
-func (f *Facts) heldAt(source int, watermark int64) bool {
-	return slices.ContainsFunc(f.Vertices, func(v Vertex) bool {
-		return slices.Contains(v.Inputs, source) && slices.ContainsFunc(v.Subtasks, func(t Subtask) bool { return t.InWatermark <= watermark })
-	})
+	start := fmt.Sprintf("Event time %s, so windows and timers do not fire: subtask %d of %s", where, subtask, v.Name)
+	found := Finding{Cause: IdleSource, Vertex: vertex, Subtask: subtask, Metric: "sourceIdleTime", Value: float64(t.Silent),
+		Since: f.Now - t.Silent}
+	if quiet := f.ago(found.Since); quiet >= silent {
+		found.Sentence = fmt.Sprintf("%s has had no record for %s and holds the watermark back. WatermarkStrategy.Idle sets "+
+			"how long it is waited for.", start, quiet)
+		return found, true
+	}
+	found.Since = max(t.WatermarkAt, t.Started)
+	if ahead == maxWatermark || f.ago(found.Since) < stopped { // a finished peer is ahead of everything
+		return Finding{}, false
+	}
+	found.Cause, found.Metric, found.Value = WatermarkStalled, "currentOutputWatermark", float64(t.OutWatermark)
+	found.Sentence = fmt.Sprintf("%s reads records but has not advanced its watermark for %s. One of its splits may be empty, "+
+		"or no record reaches the operator that assigns timestamps; see WatermarkStrategy.Idle.", start, f.ago(found.Since))
+	return found, true
 }
 
 // stuck explains results that do not come, because the checkpoint that commits them does not.
@@ -317,10 +389,10 @@ func stuck(f *Facts) (Finding, bool) {
 	case f.Checkpoint != nil && f.Checkpoint.Failed != "":
 		return Finding{}, false // why the last one failed says more
 	case f.Blocked != "":
-		found.Sentence = fmt.Sprintf("No checkpoint begins, so what sinks commit with them is not seen: %s.", firstLine(f.Blocked))
+		found.Sentence = fmt.Sprintf("No checkpoint begins, so exactly-once sinks commit nothing: %s.", firstLine(f.Blocked))
 	case p != nil && p.Duration >= min(max(p.Interval, leastStuck.Milliseconds()), mostStuck.Milliseconds()):
 		found.Value, found.Since = 1, p.Trigger
-		found.Sentence = fmt.Sprintf("Checkpoint %d has been under way for %s, and what sinks commit with it is not seen before it is complete: it waits for %s.",
+		found.Sentence = fmt.Sprintf("Checkpoint %d has been in progress for %s, which delays the commits of sinks: it waits for %s.",
 			p.ID, (time.Duration(p.Duration) * time.Millisecond).Round(time.Second), cmp.Or(p.WaitsFor, "its metadata to be written"))
 	default:
 		return Finding{}, false
@@ -328,26 +400,32 @@ func stuck(f *Facts) (Finding, bool) {
 	return found, true
 }
 
-// checkpoint explains results that come late, or never, because they wait for a checkpoint.
-func checkpoint(f *Facts) (Finding, bool) {
+// failedCheckpoint explains results that are never committed.
+func failedCheckpoint(f *Facts) (Finding, bool) {
+	c := f.Checkpoint
+	if c == nil || c.Failed == "" {
+		return Finding{}, false
+	}
+	return Finding{Cause: CheckpointFailure, Vertex: -1, Subtask: -1, Metric: "numberOfFailedCheckpoints",
+		Value: float64(f.FailedCheckpoints), Since: cmp.Or(f.LastCompleted, f.started()), Sentence: fmt.Sprintf(
+			"Checkpoints fail and none has completed %s, so exactly-once sinks commit nothing: %s.",
+			f.since(f.LastCompleted), firstLine(c.Failed))}, true
+}
+
+// slowCheckpoint explains results that are committed late because state takes long to write.
+func slowCheckpoint(f *Facts) (Finding, bool) {
 	c := f.Checkpoint
 	if c == nil {
 		return Finding{}, false
 	}
-	found := Finding{Vertex: c.Slowest.Vertex, Subtask: c.Slowest.Subtask, Metric: "lastCheckpointDuration", Value: float64(c.Duration), Since: c.Trigger}
 	w := c.Slowest
-	switch {
-	case c.Failed != "":
-		found.Cause, found.Vertex, found.Subtask, found.Metric = CheckpointFailure, -1, -1, "numberOfFailedCheckpoints"
-		found.Sentence = fmt.Sprintf("Checkpoints fail, so what sinks commit with them is not seen: %s.", firstLine(c.Failed))
-	case w.Vertex >= 0 && w.Writing > w.Waiting && w.Writing >= max(longWrite.Milliseconds(), c.Interval/2):
-		found.Cause = CheckpointIO
-		found.Sentence = fmt.Sprintf("Checkpoint %d has taken %s, because subtask %d of %s needed %s to write %.1f MB.", c.ID, millis(c.Duration), w.Subtask,
-			f.Vertices[w.Vertex].Name, millis(w.Writing), float64(w.Bytes)/1e6)
-	default:
+	if w.Vertex < 0 || w.Writing <= w.Waiting || w.Writing < max(longWrite.Milliseconds(), c.Interval/2) {
 		return Finding{}, false
 	}
-	return found, true
+	return Finding{Cause: CheckpointIO, Vertex: w.Vertex, Subtask: w.Subtask, Metric: "lastCheckpointDuration",
+		Value: float64(c.Duration), Since: c.Trigger, Sentence: fmt.Sprintf(
+			"Checkpoint %d took %s because subtask %d of %s needed %s to write %.1f MB.",
+			c.ID, millis(c.Duration), w.Subtask, f.Vertices[w.Vertex].Name, millis(w.Writing), float64(w.Bytes)/1e6)}, true
 }
 
 func percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }

@@ -19,8 +19,10 @@ func running() *Facts {
 		}
 		for range 2 {
 			v.Subtasks = append(v.Subtasks, Subtask{Busy: 0.1, Idle: 0.9, Since: now - 5000, RecordsIn: 1000, RecordsOut: 1000, BuffersOut: 10,
-				InWatermark: now, OutWatermark: now})
+				InWatermark: now, OutWatermark: now, Started: now - 60_000, Measured: now,
+				InputAt: now, WatermarkAt: now, Writes: i == 2, Written: 1000, OutputAt: now})
 		}
+		v.Operators = []Operator{{Name: name, In: 100_000, InRate: 2000, OutRate: 2000}}
 		f.Vertices = append(f.Vertices, v)
 	}
 	return f
@@ -109,7 +111,7 @@ func TestExplain(t *testing.T) {
 			f := running()
 			f.Vertices[0].Subtasks[1] = Subtask{Busy: 0.5, Held: 0.5, Since: now - 5000, BuffersOut: 50_000, RecordsOut: 50_000, OutWatermark: now}
 			return f
-		}, SmallBuffers, 0, "waits 50 % of the time for room"},
+		}, SmallBuffers, 0, "is backpressured 50 % of the time"},
 		"state that is written": {func() *Facts {
 			f := saturate(running(), 1)
 			f.Samples = seen(false, task+"(*Task).capturing:321", "github.com/flink-go/flink-go/graph/snapshot.(*Section).Write:9")
@@ -129,7 +131,7 @@ func TestExplain(t *testing.T) {
 			f := running()
 			f.Pending = &Checkpoint{ID: 1, Trigger: now - 125_000, Duration: 125_000, Interval: 10_000, WaitsFor: "work (1/2)"}
 			return f
-		}, CheckpointStuck, -1, "Checkpoint 1 has been under way for 2m5s, and what sinks commit with it is not seen before it is complete: it waits for work (1/2)."},
+		}, CheckpointStuck, -1, "Checkpoint 1 has been in progress for 2m5s, which delays the commits of sinks: it waits for work (1/2)."},
 		"a checkpoint within its interval": {func() *Facts {
 			f := running()
 			f.Pending = &Checkpoint{ID: 1, Trigger: now - 15_000, Duration: 15_000, Interval: 20_000}
@@ -150,7 +152,7 @@ func TestExplain(t *testing.T) {
 		}, IdleSource, 0, "subtask 1 of source has had no record for 20s"},
 		"a silent split that nobody waits for": {func() *Facts {
 			f := running()
-			f.Vertices[0].Subtasks[1] = Subtask{Idle: 1, Since: now - 90_000, Silent: 90_000, OutWatermark: now - 90_000}
+			f.Vertices[0].Subtasks[1] = Subtask{Idle: 1, Since: now - 90_000, Silent: 90_000, Measured: now, OutWatermark: now - 90_000}
 			return f
 		}, None, -1, ""},
 		"slots": {func() *Facts {

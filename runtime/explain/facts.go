@@ -17,6 +17,10 @@ type Facts struct {
 	Pending    *Checkpoint // the oldest that is under way, nil: none
 	Blocked    string      // why no checkpoint begins, "" if nothing keeps them from it
 	Samples    []Sample    // of the vertex that Bottleneck names
+
+	CheckpointEvery   int64 // milliseconds between checkpoints, 0: the job takes none by itself
+	LastCompleted     int64 // when the latest checkpoint completed, 0: none has
+	FailedCheckpoints int
 }
 
 // Vertex is one vertex with its subtasks.
@@ -27,6 +31,39 @@ type Vertex struct {
 	Hash     bool  // records are dealt to subtasks by their key
 	Consumed bool  // others read from it
 	Subtasks []Subtask
+
+	Operators []Operator // the head first
+}
+
+// Operator sums up an operator over the running subtasks of its vertex. Rates are per second.
+type Operator struct {
+	Name                   string
+	In, InRate, OutRate    float64
+	Late, LateRate         float64 // records dropped as late
+	Skipped, SkippedRate   float64 // records dropped after an error
+	DropCause              string
+	Pending, PendingGrowth float64 // records that a source has yet to read
+
+	Subscription *Subscription // nil unless it reads a topic of a Job Pipeline
+	Publication  *Publication  // nil unless it publishes one
+}
+
+// Subscription is the connection of a source to the publisher of its topic.
+type Subscription struct {
+	Topic          string
+	Connected      bool
+	Publisher      string // name of the job, "" if none is registered
+	PublisherState string // "" while it runs
+}
+
+// Publication is the buffer of a sink that publishes a topic.
+type Publication struct {
+	Topic      string
+	Full       bool
+	Bytes      float64 // in memory and on disk
+	Subscriber string  // the one with the most unacknowledged records, "" if none has any
+	Connected  bool    // that subscriber
+	Awaited    int     // subscribers that must connect before it publishes
 }
 
 // Subtask is how a running subtask does. Rates are per second.
@@ -42,6 +79,14 @@ type Subtask struct {
 	Silent           int64   // milliseconds since a source has had a record
 	// The event time before and behind it; NoWatermark: none yet.
 	InWatermark, OutWatermark int64
+
+	Finished bool
+	Started  int64 // when it began to run
+	Measured int64 // when its metrics were read, 0: there are none
+	// When it last read a record, advanced its watermark and passed a record to a sink; 0: never.
+	InputAt, WatermarkAt, OutputAt int64
+	Writes                         bool    // it has a sink
+	Written                        float64 // records a second that its sinks receive
 }
 
 // NoWatermark is the event time of who was told none.

@@ -5,10 +5,12 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -16,7 +18,8 @@ import (
 // Explain names the cause that a job was made with, and the vertex that is to blame, not one that suffers from it.
 func TestExplain(t *testing.T) {
 	c := startSessionWith(t, 4, "metrics.fetcher.update-interval: 500 ms\nrest.flamegraph.refresh-interval: 1 s\ntaskmanager.memory.segment-size: 4 kb\n")
-	causes := []string{"none", "slow-function", "hot-key", "slow-sink", "slow-lookup", "lock-contention", "garbage-collection", "small-buffers", "checkpoint-io", "idle-source", "missing-slots"}
+	causes := []string{"none", "slow-function", "hot-key", "slow-sink", "slow-lookup", "lock-contention", "garbage-collection", "small-buffers", "checkpoint-io", "idle-source", "missing-slots",
+		"late-records", "no-input", "no-output", "watermark-stalled", "growing-lag", "checkpoint-failure"}
 	if only := os.Getenv("FLINKGO_EXPLAIN"); only != "" {
 		causes = strings.Split(only, ",")
 	}
@@ -24,27 +27,44 @@ func TestExplain(t *testing.T) {
 		t.Run(cause, func(t *testing.T) {
 			job := c.submit(filepath.Join(binDir, "held"), "-by", cause)
 			defer c.flinkGo("cancel", job)
-			whole := cause == "none" || cause == "missing-slots"
-			// A busy machine holds a job back, too, and another vertex than the culprit: that passes.
-			err := poll(2*patience, func() error {
-				var e struct {
-					Cause, Sentence, Metric string
-					Name                    string `json:"vertex-name"`
-					Since                   int64
-				}
-				if err := c.read("/jobs/"+job+"/explain", &e); err != nil {
-					return err
-				}
-				if e.Cause != cause || !whole && (!strings.Contains(e.Name, "culprit") || e.Metric == "" || e.Since == 0) {
-					return fmt.Errorf("another cause, not the culprit, or no proof: %+v", e)
-				}
-				t.Logf("%+v", e)
-				return nil
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
+			c.awaitCause(t, job, cause, "")
 		})
+	}
+}
+
+func TestExplainSlotFailure(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	c := startSessionWith(t, 2, fmt.Sprintf("taskmanager.data.port: %d\n", taken.Addr().(*net.TCPAddr).Port))
+	c.awaitCause(t, c.submit(filepath.Join(binDir, "held"), "-by", "none"), "slot-failure", "is in use")
+}
+
+// awaitCause waits until explain names a cause and, unless that concerns the whole job, the vertex "culprit".
+func (c *sessionCluster) awaitCause(t *testing.T, job, cause, words string) {
+	t.Helper()
+	whole := slices.Contains([]string{"none", "missing-slots", "slot-failure", "checkpoint-failure"}, cause)
+	// A busy machine holds a job back, too, and another vertex than the culprit: that passes.
+	err := poll(2*patience, func() error {
+		var e struct {
+			Cause, Sentence, Metric string
+			Name                    string `json:"vertex-name"`
+			Since                   int64
+		}
+		if err := c.read("/jobs/"+job+"/explain", &e); err != nil {
+			return err
+		}
+		proven := whole || strings.Contains(e.Name, "culprit") && e.Metric != "" && e.Since != 0
+		if e.Cause != cause || !proven || !strings.Contains(e.Sentence, words) {
+			return fmt.Errorf("want %s with %q and a proof, got %+v", cause, words, e)
+		}
+		t.Logf("%+v", e)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

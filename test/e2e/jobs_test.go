@@ -71,8 +71,10 @@ func stepJob(s jobState, c jobCall, a jobAnswer) []any {
 		after, want = jobState{name: c.name}, "done"
 	case c.op == "submit" && s.name == c.name: // the same once more
 		want = "done"
-	case c.op == "submit", c.op == "cancel" && s.canceled == 2:
+	case c.op == "submit":
 		want = "conflict"
+	case c.op == "cancel" && s.canceled == 2:
+		want = "done"
 	case s.name == "":
 		want = "not found"
 	case c.op == "cancel":

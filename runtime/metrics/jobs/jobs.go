@@ -84,14 +84,25 @@ func tasks(j *scheduler.ArchivedJob, now int64) (deploying, running float64) {
 	return float64(now - first), running
 }
 
-// checkpoints tells of the checkpoints of a job; what is not there yet is -1, as in Flink.
-func checkpoints(c *core.CheckpointStatistics) []*pb.Metric {
-	last, restored := &core.CheckpointStats{ID: -1, Duration: -1, NewBytes: -1, StateBytes: -1, Processed: -1, Persisted: -1}, int64(-1)
-	completed := int64(-1)
+// ExternalPath names the one metric that is a text: the Path of LastCheckpoint. As a number it is 0, as in Flink.
+const ExternalPath = "lastCheckpointExternalPath"
+
+// LastCheckpoint returns the latest completed checkpoint or savepoint. Without one, the ID and the figures are -1.
+func LastCheckpoint(c *core.CheckpointStatistics) *core.CheckpointStats {
+	last := &core.CheckpointStats{ID: -1, Duration: -1, NewBytes: -1, StateBytes: -1, Processed: -1, Persisted: -1}
 	for _, s := range []*core.CheckpointStats{c.Latest.Completed, c.Latest.Savepoint} {
 		if s != nil && s.ID > last.ID {
-			last, completed = s, s.Trigger+s.Duration
+			last = s
 		}
+	}
+	return last
+}
+
+// checkpoints tells of the checkpoints of a job; what is not there yet is -1, as in Flink.
+func checkpoints(c *core.CheckpointStatistics) []*pb.Metric {
+	last, completed, restored := LastCheckpoint(c), int64(-1), int64(-1)
+	if last.ID >= 0 {
+		completed = last.Trigger + last.Duration
 	}
 	if r := c.Latest.Restored; r != nil {
 		restored = r.At
@@ -109,6 +120,7 @@ func checkpoints(c *core.CheckpointStatistics) []*pb.Metric {
 		metrics.Gauge("lastCheckpointPersistedData", float64(last.Persisted)),
 		metrics.Gauge("lastCheckpointCompletedTimestamp", float64(completed)),
 		metrics.Gauge("lastCheckpointRestoreTimestamp", float64(restored)),
+		metrics.Gauge(ExternalPath, 0),
 	}
 }
 

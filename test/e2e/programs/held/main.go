@@ -19,20 +19,29 @@ import (
 	"github.com/flink-go/flink-go/api/stream/state"
 	"github.com/flink-go/flink-go/api/stream/window"
 	"github.com/flink-go/flink-go/connectors/datagen"
+	"github.com/flink-go/flink-go/connectors/netty"
 )
 
 var causes = map[string]func(env *stream.Env){
-	"slow-function":      slowFunction,
-	"hot-key":            hotKey,
-	"slow-sink":          slowSink,
-	"slow-lookup":        slowLookup,
-	"lock-contention":    lockContention,
-	"garbage-collection": garbage,
-	"small-buffers":      smallBuffers,
-	"checkpoint-io":      checkpoints,
-	"idle-source":        idleSource,
-	"missing-slots":      func(env *stream.Env) { env.Parallelism(500); sink(numbers(env, 10)) },
-	"none":               func(env *stream.Env) { sink(numbers(env, 100)) },
+	"slow-function":        slowFunction,
+	"hot-key":              hotKey,
+	"slow-sink":            slowSink,
+	"slow-lookup":          slowLookup,
+	"lock-contention":      lockContention,
+	"garbage-collection":   garbage,
+	"small-buffers":        smallBuffers,
+	"checkpoint-io":        checkpoints,
+	"idle-source":          idleSource,
+	"late-records":         lateRecords,
+	"no-input":             func(env *stream.Env) { sink(stream.From(env, silentFrom(0)).Name("culprit")) },
+	"no-output":            noOutput,
+	"watermark-stalled":    emptyAssigner,
+	"growing-lag":          growingLag,
+	"checkpoint-failure":   failingCheckpoints,
+	"missing-publisher":    func(env *stream.Env) { sink(stream.From(env, netty.Source[uint64]("held")).Name("culprit")) },
+	"pipeline-buffer-full": publisher,
+	"missing-slots":        func(env *stream.Env) { env.Parallelism(500); sink(numbers(env, 10)) },
+	"none":                 func(env *stream.Env) { sink(numbers(env, 100)) },
 }
 
 func main() {
@@ -251,16 +260,85 @@ func (k *keeper) Process(ctx *stream.Context[uint64, uint64], n uint64) error {
 }
 
 func idleSource(env *stream.Env) {
-	events := stream.From(env, halfSilent()).Name("culprit")
-	timed := stream.EventTime(events, stream.TimestampsMillis(func(n *int64) int64 { return *n }).Idle(0))
+	events := stream.From(env, silentFrom(1)).Name("culprit")
+	timed := stream.EventTime(events, stream.TimestampsMillis(millis).Idle(0))
 	counts := window.Counts(stream.KeyBy(timed, func(n int64) int64 { return n % 10 }), window.Tumbling(time.Second)).Name("windows")
 	sink(counts)
 }
 
-// halfSilent is a source of which only subtask 0 has records.
-func halfSilent() stream.Source[int64] {
-	return stream.Source[int64]{Name: "half silent", Open: func(ctx *stream.RuntimeContext) (stream.Reader[int64], error) {
-		return &clock{ctx: ctx, silent: ctx.SubtaskIndex() > 0}, nil
+func countPerWindow(times *stream.Stream[int64], size time.Duration) {
+	sink(window.Counts(stream.KeyBy(times, func(n int64) int64 { return n % 10 }), window.Tumbling(size)).Name("culprit"))
+}
+
+func millis(n *int64) int64 { return *n }
+
+// lateRecords has one timestamp from next year.
+func lateRecords(env *stream.Env) {
+	times := stream.From(env, datagen.Generate(func(n uint64) int64 {
+		if n < 10 {
+			return time.Now().AddDate(1, 0, 0).UnixMilli()
+		}
+		return time.Now().UnixMilli()
+	}, datagen.Rate(200)))
+	countPerWindow(stream.EventTime(times, stream.TimestampsMillis(millis)), time.Second)
+}
+
+func noOutput(env *stream.Env) {
+	countPerWindow(stream.EventTime(stream.From(env, silentFrom(2)), stream.TimestampsMillis(millis)), 1000*24*time.Hour)
+}
+
+// emptyAssigner has a subtask that reads records, but filters them all out before timestamps are assigned.
+func emptyAssigner(env *stream.Env) {
+	all := stream.From(env, silentFrom(2))
+	sided := stream.Process(stream.Rebalance(all), &firstSubtask{}).Name("culprit")
+	timed := stream.EventTime(sided, stream.TimestampsMillis(millis).Idle(0))
+	sink(window.Counts(stream.KeyBy(timed, func(n int64) int64 { return n % 10 }), window.Tumbling(time.Second)))
+}
+
+type firstSubtask struct{ index int }
+
+// Open notes the subtask.
+func (f *firstSubtask) Open(ctx *stream.RuntimeContext) error {
+	f.index = ctx.SubtaskIndex()
+	return nil
+}
+
+// Process passes records in subtask 0 only.
+func (f *firstSubtask) Process(ctx *stream.Context[stream.NoKey, int64], n int64) error {
+	if f.index == 0 {
+		ctx.Emit(n)
+	}
+	return nil
+}
+
+// growingLag reports a backlog as the Kafka source does.
+func growingLag(env *stream.Env) {
+	src := silentFrom(2)
+	open := src.Open
+	src.Open = func(ctx *stream.RuntimeContext) (stream.Reader[int64], error) {
+		begin := time.Now()
+		ctx.Gauge("pendingRecords", func() float64 { return 10_000 * time.Since(begin).Seconds() })
+		return open(ctx)
+	}
+	sink(stream.From(env, src).Name("culprit"))
+}
+
+// failingCheckpoints has checkpoints that expire before the state is written.
+func failingCheckpoints(env *stream.Env) {
+	checkpoints(env)
+	env.Checkpointing(stream.Every(100*time.Millisecond), stream.CheckpointTimeout(200*time.Millisecond))
+}
+
+// publisher fills its buffer once a subscriber has come and gone.
+func publisher(env *stream.Env) {
+	env.Checkpointing(stream.Every(200 * time.Millisecond))
+	stream.To(numbers(env, 50_000), netty.Sink[uint64]("held")).Name("culprit")
+}
+
+// silentFrom is a source whose subtasks from this index on have no records.
+func silentFrom(subtask int) stream.Source[int64] {
+	return stream.Source[int64]{Name: "clock", Open: func(ctx *stream.RuntimeContext) (stream.Reader[int64], error) {
+		return &clock{ctx: ctx, silent: ctx.SubtaskIndex() >= subtask}, nil
 	}}
 }
 

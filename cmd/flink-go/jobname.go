@@ -1,0 +1,79 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/core"
+)
+
+// leastPrefix keeps a stray argument such as "2" from naming a job.
+const leastPrefix = 4
+
+var errNoJob = errors.New("no job has this name or ID prefix")
+
+// jobID reads the one argument of a subcommand that takes a job: its ID, its name or a unique prefix of its ID.
+func (a *app) jobID(ctx context.Context, args []string, what string) (core.JobID, error) {
+	switch len(args) {
+	case 0:
+		return core.JobID{}, usage("Missing JobID. Specify a JobID to %s.", what)
+	case 1:
+	default:
+		return core.JobID{}, usage("one JobID is expected, but got %q too", args[1])
+	}
+	id, err := a.lookUpJob(ctx, args[0])
+	if _, ambiguous := errors.AsType[usageError](err); err == nil || ambiguous {
+		return id, err
+	}
+	return id, usage("Cannot parse JobID from %q. The expected format is [0-9a-fA-F]{32}, e.g. %s.\nLooking it up failed: %v",
+		args[0], "fd72014d4c864993a2e5a9287b4a9c5d", err)
+}
+
+// lookUpJob asks the cluster for a job unless text is a whole ID.
+func (a *app) lookUpJob(ctx context.Context, text string) (core.JobID, error) {
+	if id, err := core.ParseJobID(text); err == nil {
+		return id, nil
+	}
+	client, err := a.client()
+	if err != nil {
+		return core.JobID{}, err
+	}
+	defer client.Close()
+	jobs, err := client.JobsOverview(ctx)
+	if err != nil {
+		return core.JobID{}, err
+	}
+	return findJob(jobs, text)
+}
+
+// findJob finds a job by name or ID prefix. A name means the job that runs under it, or else the latest that did.
+func findJob(jobs []rest.JobOverview, text string) (core.JobID, error) {
+	var found, ended []rest.JobOverview
+	for _, j := range jobs {
+		switch {
+		case j.Name == text && j.State.Terminal():
+			ended = append(ended, j)
+		case j.Name == text, len(text) >= leastPrefix && strings.HasPrefix(j.ID.String(), strings.ToLower(text)):
+			found = append(found, j)
+		}
+	}
+	if len(ended) > 0 && !slices.ContainsFunc(found, func(j rest.JobOverview) bool { return j.Name == text }) {
+		found = append(found, slices.MaxFunc(ended, func(a, b rest.JobOverview) int { return cmp.Compare(a.StartTime, b.StartTime) }))
+	}
+	switch len(found) {
+	case 0:
+		return core.JobID{}, errNoJob
+	case 1:
+		return found[0].ID, nil
+	}
+	var list strings.Builder
+	for _, j := range found {
+		fmt.Fprintf(&list, "\n  %s  %s (%s)", j.ID, printable(j.Name), j.State)
+	}
+	return core.JobID{}, usage("%q matches %d jobs; use an ID:%s", text, len(found), list.String())
+}

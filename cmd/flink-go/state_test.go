@@ -1,0 +1,85 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/flink-go/flink-go/internal/stateview"
+)
+
+// The savepoints that released versions wrote of test/e2e/programs/golden, whose records are 0, 1, 2, ... keyed by n%5.
+const goldenSavepoints = "../../test/e2e/golden/"
+
+func runState(t *testing.T, wantCode int, args ...string) string {
+	t.Helper()
+	var out, errOut bytes.Buffer
+	if code := mainCode(append([]string{"state"}, args...), nil, &out, &errOut); code != wantCode {
+		t.Fatalf("state %v: exit code %d, want %d\n%s", args, code, wantCode, &errOut)
+	}
+	if wantCode != exitOK {
+		return errOut.String()
+	}
+	return out.String()
+}
+
+func TestStateOfSavepoints(t *testing.T) {
+	for _, path := range []string{goldenSavepoints + "v1/canonical", goldenSavepoints + "v2/canonical"} {
+		var listed struct{ Operators []stateview.Operator }
+		if err := json.Unmarshal([]byte(runState(t, exitOK, "--json", path)), &listed); err != nil {
+			t.Fatal(err)
+		}
+		states := map[string]*stateview.State{}
+		for _, op := range listed.Operators {
+			for _, s := range op.States {
+				if states[op.UID+"/"+s.Name] = s; !s.Printable() {
+					continue
+				}
+				lines := int64(0)
+				for line := range strings.Lines(runState(t, exitOK, path, op.UID, s.Name)) {
+					if lines++; !json.Valid([]byte(line)) {
+						t.Errorf("%s: %s", path, line)
+					}
+				}
+				if lines != s.Entries {
+					t.Errorf("%s: %d lines for %+v", path, lines, s)
+				}
+			}
+		}
+		list := states["kinds/list"]
+		if list == nil || list.Keys != 5 || list.Kind != "list" || list.Type != "string" || list.KeyType != "int64" {
+			t.Fatalf("%s: %+v", path, list)
+		}
+		sum := int64(0)
+		for n := int64(3); n < list.Entries; n += 5 {
+			sum += n
+		}
+		want := `{"operator":"kinds","state":"sum","key":3,"value":` + strconv.FormatInt(sum, 10) + "}\n"
+		if got := runState(t, exitOK, "--key", "3", path, "kinds", "sum"); got != want {
+			t.Errorf("%s: got %s, want %s", path, got, want)
+		}
+		if got := runState(t, exitOK, "--key", "3", path); !strings.Contains(got, `"key":3,"mapKey":8,"value":"row `) {
+			t.Errorf("%s: all states of a key: %.500s", path, got)
+		}
+		if rules := states["rules/rules"]; rules == nil || rules.Kind != "broadcast" || rules.Entries != 3 {
+			t.Errorf("%s: %+v", path, rules)
+		}
+	}
+}
+
+func TestStateRefusals(t *testing.T) {
+	canonical := goldenSavepoints + "v2/canonical"
+	for want, args := range map[string][]string{
+		"The operators with state are": {canonical, "kind"},
+		`Operator "kinds" has: `:       {canonical, "kinds", "total"},
+		"key 77: not found":            {"--key", "77", canonical},
+		"only in a canonical":          {goldenSavepoints + "v2/native", "kinds", "sum"},
+		"folder is empty":              {t.TempDir()},
+	} {
+		if got := runState(t, exitFailure, args...); !strings.Contains(got, want) {
+			t.Errorf("%v: %s, want %q", args, got, want)
+		}
+	}
+}

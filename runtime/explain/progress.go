@@ -1,0 +1,261 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// stopped is how long a job may go without input before it is no longer called healthy.
+	stopped = 10 * time.Second
+	// overdue is the same for watermarks and output, which come in steps.
+	overdue = 30 * time.Second
+	// stale is the age beyond which metrics prove nothing.
+	stale = 30 * time.Second
+)
+
+// ago is the time since an instant in milliseconds since 1970.
+func (f *Facts) ago(at int64) time.Duration {
+	return (time.Duration(max(f.Now-at, 0)) * time.Millisecond).Round(time.Second)
+}
+
+// since words the time of the latest event of some kind, which is 0 if there was none.
+func (f *Facts) since(at int64) string {
+	if at == 0 {
+		return fmt.Sprintf("since the job started %s ago", f.ago(f.started()))
+	}
+	return "for " + f.ago(at).String()
+}
+
+// started is when the last subtask began to run.
+func (f *Facts) started() int64 {
+	at := f.Since
+	for i := range f.Vertices {
+		for _, t := range f.Vertices[i].Subtasks {
+			at = max(at, t.Started)
+		}
+	}
+	return at
+}
+
+func (f *Facts) orStart(at int64) int64 {
+	if at == 0 {
+		return f.started()
+	}
+	return at
+}
+
+// flow sums up what enters or leaves a job.
+type flow struct {
+	vertex int     // the first that takes part, -1: none does
+	rate   float64 // records a second
+	at     int64   // of the latest record, 0: there was none
+}
+
+// input is what the running sources read.
+func (f *Facts) input() flow {
+	in := flow{vertex: -1}
+	for i := range f.Vertices {
+		for _, t := range f.Vertices[i].Subtasks {
+			if len(f.Vertices[i].Inputs) == 0 && !t.Finished {
+				in.add(i, t.RecordsIn, t.InputAt)
+			}
+		}
+	}
+	return in
+}
+
+// output is what the sinks receive.
+func (f *Facts) output() flow {
+	out := flow{vertex: -1}
+	for i := range f.Vertices {
+		for _, t := range f.Vertices[i].Subtasks {
+			if t.Writes {
+				out.add(i, t.Written, t.OutputAt)
+			}
+		}
+	}
+	return out
+}
+
+func (w *flow) add(vertex int, rate float64, at int64) {
+	if w.vertex < 0 {
+		w.vertex = vertex
+	}
+	w.rate, w.at = w.rate+rate, max(w.at, at)
+}
+
+// stoppedFor tells whether there was no record at all, or none for d.
+func (f *Facts) stoppedFor(w flow, d time.Duration) bool {
+	return w.vertex >= 0 && (w.at == 0 || f.ago(w.at) >= d)
+}
+
+// progress names the first of metrics, input, watermark, output and checkpoints that does not advance.
+func progress(f *Facts) (Finding, bool) {
+	for _, check := range []func(*Facts) (Finding, bool){unmeasured, noInput, noWatermark, noOutput, noCheckpoint} {
+		if found, ok := check(f); ok {
+			return found, true
+		}
+	}
+	return Finding{}, false
+}
+
+func unmeasured(f *Facts) (Finding, bool) {
+	for i := range f.Vertices {
+		for k, t := range f.Vertices[i].Subtasks {
+			if t.Finished || t.Measured > 0 && f.ago(t.Measured) < stale {
+				continue
+			}
+			found := Finding{Cause: Unknown, Vertex: i, Subtask: k, Metric: "reportTime", Value: float64(t.Measured),
+				Since: max(t.Measured, t.Started)}
+			if f.ago(found.Since) < stopped {
+				found.Cause = Starting
+			}
+			found.Sentence = fmt.Sprintf("It is unknown whether the job makes progress: subtask %d of %s has reported no "+
+				"metrics %s.", k, f.Vertices[i].Name, f.since(t.Measured))
+			return found, true
+		}
+	}
+	return Finding{}, false
+}
+
+func noInput(f *Facts) (Finding, bool) {
+	in := f.input()
+	if !f.stoppedFor(in, stopped) {
+		return Finding{}, false
+	}
+	found := Finding{Cause: NoInput, Vertex: in.vertex, Subtask: -1, Metric: "numRecordsInPerSecond", Since: f.orStart(in.at)}
+	for i, v := range slices.Backward(f.Vertices) { // backpressure begins at the last vertex that has it
+		if k := slices.IndexFunc(v.Subtasks, func(t Subtask) bool { return t.Held >= saturated }); k >= 0 {
+			found.Cause, found.Vertex, found.Subtask = Stalled, i, k
+			found.Metric, found.Value = "backPressuredTimeMsPerSecond", 1000*v.Subtasks[k].Held
+			found.Sentence = fmt.Sprintf("The job has read no record %s: subtask %d of %s is backpressured, although no "+
+				"vertex downstream is busy. The cause is unknown; check its sinks.", f.since(in.at), k, v.Name)
+			return found, true
+		}
+	}
+	found.Sentence = fmt.Sprintf("No source has read a record %s.", f.since(in.at))
+	if slices.ContainsFunc(f.Vertices, Vertex.timed) {
+		found.Sentence += " Watermarks advance only with records, so open windows and timers do not fire."
+	}
+	return found, true
+}
+
+// timed tells whether a running subtask has emitted a watermark.
+func (v Vertex) timed() bool {
+	return slices.ContainsFunc(v.Subtasks, func(t Subtask) bool { return !t.Finished && t.OutWatermark != NoWatermark })
+}
+
+// watermark returns the highest watermark that a running subtask has emitted, and when one last advanced.
+func (v Vertex) watermark() (watermark, at int64) {
+	watermark = NoWatermark
+	for _, t := range v.Subtasks {
+		if !t.Finished {
+			watermark, at = max(watermark, t.OutWatermark), max(at, t.WatermarkAt)
+		}
+	}
+	return watermark, at
+}
+
+func noWatermark(f *Facts) (Finding, bool) {
+	for i, v := range f.Vertices {
+		w, at := v.watermark()
+		reads := slices.ContainsFunc(v.Subtasks, func(t Subtask) bool { return t.RecordsIn > 0 })
+		if w == NoWatermark || w == maxWatermark || !reads || f.ago(f.orStart(at)) < overdue {
+			continue
+		}
+		why := "their timestamps do not advance"
+		switch {
+		case w > f.Now+time.Minute.Milliseconds():
+			why = "it is in the future, so one timestamp was probably wrong (see WatermarkStrategy.MaxAhead)"
+		case slices.ContainsFunc(v.Inputs, func(up int) bool { return f.Vertices[up].timed() }):
+			why = "one of its inputs or operators holds it back"
+		}
+		return Finding{Cause: WatermarkStalled, Vertex: i, Subtask: -1, Metric: "currentOutputWatermark", Value: float64(w),
+			Since: f.orStart(at), Sentence: fmt.Sprintf("The watermark of %s has stayed at %s %s although records arrive, "+
+				"so windows and timers do not fire: %s.", v.Name, clock(w), f.since(at), why)}, true
+	}
+	return Finding{}, false
+}
+
+func noOutput(f *Facts) (Finding, bool) {
+	out := f.output()
+	if !f.stoppedFor(out, overdue) {
+		return Finding{}, false
+	}
+	found := Finding{Cause: NoOutput, Vertex: out.vertex, Subtask: -1, Metric: "numRecordsSend", Since: f.orStart(out.at)}
+	found.Sentence = fmt.Sprintf("The job reads records, but no sink has received one %s", f.since(out.at))
+	for i, v := range f.Vertices {
+		for _, op := range v.Operators {
+			if op.InRate == 0 || op.OutRate > 0 {
+				continue
+			}
+			found.Vertex, found.Metric = i, "numRecordsOutPerSecond"
+			found.Sentence += fmt.Sprintf(": %s receives %s and emits none", op.Name, perSecond(op.InRate))
+			if w, _ := v.watermark(); w == NoWatermark {
+				found.Sentence += ", and it has no watermark"
+			} else if w != maxWatermark {
+				found.Sentence += ". Its watermark is at " + clock(w) + "; a window fires when the watermark passes its end"
+			}
+			found.Sentence += "."
+			return found, true
+		}
+	}
+	found.Sentence += "."
+	return found, true
+}
+
+// noCheckpoint covers checkpoints that neither complete, fail nor hang.
+func noCheckpoint(f *Facts) (Finding, bool) {
+	last := int64(0)
+	if c := f.Checkpoint; c != nil {
+		last = c.Trigger + c.Duration
+	}
+	limit := time.Duration(3*f.CheckpointEvery)*time.Millisecond + mostStuck
+	if f.CheckpointEvery <= 0 || f.ago(max(last, f.started())) < limit {
+		return Finding{}, false
+	}
+	return Finding{Cause: CheckpointStuck, Vertex: -1, Subtask: -1, Metric: "lastCheckpointCompletedTimestamp",
+		Value: float64(last), Since: f.orStart(last), Sentence: fmt.Sprintf(
+			"No checkpoint has completed %s, so exactly-once sinks commit nothing. The cause is unknown.", f.since(last))}, true
+}
+
+// healthy states the evidence of progress.
+func healthy(f *Facts) Finding {
+	evidence := []string{"its sources have finished"}
+	if in := f.input(); in.vertex >= 0 {
+		evidence[0] = "it reads " + perSecond(in.rate)
+	}
+	if out := f.output(); out.vertex >= 0 {
+		evidence = append(evidence, "its sinks receive "+perSecond(out.rate))
+	}
+	for _, v := range slices.Backward(f.Vertices) {
+		if w, _ := v.watermark(); w != NoWatermark && w != maxWatermark {
+			evidence = append(evidence, "the watermark is at "+clock(w))
+			break
+		}
+	}
+	if c := f.Checkpoint; c != nil {
+		evidence = append(evidence, fmt.Sprintf("checkpoint %d completed %s ago", c.ID, f.ago(c.Trigger+c.Duration)))
+	}
+	sentence := "Nothing holds the job back: " + strings.Join(evidence, ", ") + "."
+	var dropped float64
+	for _, v := range f.Vertices {
+		for _, op := range v.Operators {
+			dropped += op.Late + op.Skipped
+		}
+	}
+	if dropped > 0 {
+		sentence += fmt.Sprintf(" Late or skipped records so far: %.0f.", dropped)
+	}
+	return Finding{Cause: None, Vertex: -1, Subtask: -1, Sentence: sentence}
+}
+
+func perSecond(rate float64) string {
+	if rate < 10 {
+		return fmt.Sprintf("%.1f records/s", rate)
+	}
+	return fmt.Sprintf("%.0f records/s", rate)
+}

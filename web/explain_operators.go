@@ -1,0 +1,123 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/drops"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/explain"
+	"github.com/flink-go/flink-go/runtime/metrics"
+	"github.com/flink-go/flink-go/scheduler"
+)
+
+// valueOf returns a metric of a group.
+func valueOf(g *pb.MetricGroup, name string) (value float64, ok bool) {
+	for _, m := range g.GetMetrics() {
+		if m.GetName() == name {
+			return m.GetValue(), true
+		}
+	}
+	return 0, false
+}
+
+// metricGroups are the groups of several subtasks.
+type metricGroups []*pb.MetricGroup
+
+// where selects the groups of a scope in which a variable has a value.
+func (all metricGroups) where(scope, variable, value string) metricGroups {
+	return slices.DeleteFunc(slices.Clone(all), func(g *pb.MetricGroup) bool {
+		return g.GetScope() != scope || metrics.VarOf(g, variable) != value
+	})
+}
+
+func (all metricGroups) sum(name string) (sum float64) {
+	for _, g := range all {
+		v, _ := valueOf(g, name)
+		sum += v
+	}
+	return sum
+}
+
+func (all metricGroups) has(name string) bool {
+	return slices.ContainsFunc(all, func(g *pb.MetricGroup) bool {
+		_, ok := valueOf(g, name)
+		return ok
+	})
+}
+
+// operatorFacts sums up the operators of a vertex from the metrics of its running subtasks.
+func (s *Server) operatorFacts(
+	ctx context.Context, j *scheduler.ArchivedJob, v *graph.JobVertex, groups metricGroups,
+) []explain.Operator {
+	_, dropped := drops.Split(j.Accumulators)
+	slices.SortFunc(dropped, func(a, b drops.Drop) int { return cmp.Compare(b.Count, a.Count) })
+	all := make([]explain.Operator, len(v.Operators))
+	for i, g := range v.Operators {
+		own := groups.where(metrics.ScopeOperator, metrics.VarOperator, g.ID.String())
+		op := explain.Operator{
+			Name: g.Name, In: own.sum("numRecordsIn"),
+			InRate: own.sum("numRecordsInPerSecond"), OutRate: own.sum("numRecordsOutPerSecond"),
+			Late: own.sum("numLateRecordsDropped"), LateRate: own.sum("numLateRecordsDroppedPerSecond"),
+			Skipped: own.sum("numRecordsSkipped"), SkippedRate: own.sum("numRecordsSkippedPerSecond"),
+			Pending: own.sum("pendingRecords"), PendingGrowth: own.sum("pendingRecordsGrowthPerSecond"),
+		}
+		if k := slices.IndexFunc(dropped, func(d drops.Drop) bool { return d.Operator == g.Name && d.UID == g.UID }); k >= 0 {
+			op.DropCause = dropped[k].Reason.Cause()
+		}
+		switch topic := groups.where(topicScope, metrics.VarOperator, g.ID.String()); {
+		case topic.has("receivedNotRead"):
+			op.Subscription = s.subscriptionFacts(ctx, topic)
+		case topic.has("subscribers"):
+			op.Publication = publicationFacts(topic, groups.where(subscriberScope, metrics.VarOperator, g.ID.String()))
+		}
+		all[i] = op
+	}
+	return all
+}
+
+// subscriptionFacts reads the gauges of a pipeline's source, and the registry if it has lost its publisher.
+func (s *Server) subscriptionFacts(ctx context.Context, topic metricGroups) *explain.Subscription {
+	lost := topic.sum("waitingForTopic")+topic.sum("disconnectedPublishers") > 0
+	if !topic.has("waitingForTopic") { // a job binary of an older release
+		lost = topic.sum("connections") == 0
+	}
+	sub := &explain.Subscription{Topic: metrics.VarOf(topic[0], varTopic), Connected: !lost}
+	if !lost {
+		return sub
+	}
+	registered, _ := s.published(ctx, sub.Topic) // without a registry the publisher is not named
+	if i := slices.IndexFunc(registered, func(t rest.Topic) bool { return t.Name == sub.Topic }); i >= 0 {
+		sub.Publisher = registered[i].JobName
+		if j, err := s.readJob(ctx, registered[i].Job); err == nil && j.Status != core.JobRunning {
+			sub.PublisherState = j.Status.String()
+		}
+	}
+	return sub
+}
+
+// publicationFacts reads the gauges of a pipeline's sink.
+func publicationFacts(topic, subscribers metricGroups) *explain.Publication {
+	p := &explain.Publication{
+		Topic: metrics.VarOf(topic[0], varTopic), Full: topic.sum("bufferFull") > 0,
+		Bytes: topic.sum("bufferedMemoryBytes") + topic.sum("bufferedDiskBytes"),
+	}
+	for _, g := range topic { // each subtask waits for the same subscribers
+		awaited, _ := valueOf(g, "awaitedSubscribers")
+		p.Awaited = max(p.Awaited, int(awaited))
+	}
+	most := 0.0
+	for _, g := range subscribers {
+		name := metrics.VarOf(g, varSubscriber)
+		own := subscribers.where(subscriberScope, varSubscriber, name)
+		if n := own.sum("unacknowledged"); n > most {
+			most, p.Subscriber, p.Connected = n, fmt.Sprintf("%s (%.0f records)", name, n), own.sum("connectedSubtasks") > 0
+		}
+	}
+	return p
+}
