@@ -547,6 +547,9 @@ func (s *Server) jobManagerMetrics(ctx context.Context, q *query) (any, error) {
 // addJVMPools reports as unused the memory pools that only a JVM has. Flink's web UI shows NaN without them. It divides
 // by their limits, and shows -1 as a dash.
 func (m *metricSet) addJVMPools() {
+	if _, ok := m.values["Status.JVM.Memory.Heap.Used"]; !ok {
+		return // the process has reported no memory at all
+	}
 	for _, name := range []string{
 		"Metaspace.Used", "Direct.Count", "Direct.MemoryUsed", "Direct.TotalCapacity",
 		"Mapped.Count", "Mapped.MemoryUsed", "Mapped.TotalCapacity",

@@ -120,7 +120,7 @@ func TestSEC03_Token(t *testing.T) {
 
 // TestSEC18_Secrets: no answer holds the value of a secret key.
 func TestSEC18_Secrets(t *testing.T) {
-	f := newFixture(t, "security.ssl.rest.keystore-password=hunter2", "s3.secret.key=hunter2")
+	f := newFixture(t, "security.ssl.rest.keystore-password=hunter2", "s3.access-key=id", "s3.secret.key=hunter2")
 	for _, path := range []string{"/jobmanager/config", "/jobs/" + runningID.String() + "/config"} {
 		r := f.send("GET", path, "")
 		if strings.Contains(r.body, "hunter2") || !strings.Contains(r.body, "******") {

@@ -117,7 +117,7 @@ var layers = map[string][]string{
 		"internal/drops"},
 	"cmd/": {"core", "conf", "graph", "graph/compat", "internal/certs", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage/all",
 		"runtime/registry", "runtime/registry/node", "cmd/internal/members", "cmd/internal/tracing", "runtime/metrics/jobs", "runtime/metrics/traces",
-		"internal/joblog", "internal/stateview"},
+		"internal/joblog", "internal/stateview", "runtime/checkpoint/storage"},
 	"examples/": {"api/stream", "api/stream/state", "api/stream/window", "api/job", "connectors/", "examples/internal/result"},
 	"internal/": {"core"},
 	"test/": {"core", "api/rest", "api/job", "api/stream", "api/stream/state", "api/stream/window", "connectors/", "runtime/checkpoint/storage/s3",

@@ -33,7 +33,7 @@ after(async () => {
 
 // visit opens an address of the dashboard, lets use act on it, and looks at what the browser had to say.
 async function visit(name, hash, use, { expected = [], base = cluster.url } = {}) {
-  const context = await browser.newContext({ viewport: { width: 1400, height: 900 }, colorScheme: "light", reducedMotion: "reduce" });
+  const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, colorScheme: "light", reducedMotion: "reduce" });
   const page = await context.newPage();
   page.setDefaultTimeout(patience);
   const complaints = [];
@@ -51,6 +51,9 @@ async function visit(name, hash, use, { expected = [], base = cluster.url } = {}
       await page.screenshot({ path: join(shots, `${name}-${scheme}.png`), fullPage: true });
       assert.deepEqual(await faults(page), [], `axe, ${name}, ${scheme}`);
     }
+    await page.setViewportSize({ width: 1024, height: 768 });
+    await page.screenshot({ path: join(shots, `${name}-1024.png`), fullPage: true });
+    await until(`${name} fits 1024 px`, () => page.evaluate(() => document.documentElement.scrollWidth <= window.innerWidth));
     await page.setViewportSize({ width: 480, height: 900 }); // tables scroll
     assert.deepEqual(await faults(page), [], `axe, ${name}, narrow`);
     assert.equal(await page.evaluate(() => window.hacked), undefined, "SEC-19: a name was run as a script");
@@ -76,12 +79,14 @@ async function shows(page, locator, text, what) {
 }
 
 const row = (page, text) => page.getByRole("row").filter({ hasText: text });
+const drawer = (page) => page.getByRole("region", { name: "Details" });
+const pane = (page, name) => drawer(page).getByRole("navigation").getByRole("link", { name, exact: true }).click();
 const path = (id, ...rest) => "jobs/" + [id, ...rest].join("/");
 
 test("overview: slots, jobs, and the way to a job", async () => {
   await visit("overview", "", async (page) => {
     const tile = (name) => page.locator(".tile").filter({ hasText: name });
-    await shows(page, tile("Slots free"), async () => {
+    await shows(page, tile("Available task slots"), async () => {
       const o = await cluster.get("/overview"); // the job that has failed may give its slots back just now
       return `${o["slots-available"]} of ${o["slots-total"]}`;
     });
@@ -89,6 +94,7 @@ test("overview: slots, jobs, and the way to a job", async () => {
     await shows(page, tile("JobManagers"), "3 of 3");
     await shows(page, tile("Running jobs"), "1");
     await shows(page, row(page, failed), "FAILED");
+    await shows(page, row(page, running), "healthy");
     await row(page, running).getByRole("link").click();
     await page.getByRole("heading", { level: 1, name: "shown <img" }).waitFor();
     await page.goBack();
@@ -104,7 +110,7 @@ test("job: the graph, with rates, and the table of vertices", async () => {
       await shows(page, row(page, v.name), String(v.parallelism));
     }
     await page.locator(".graph .node text").filter({ hasText: /busy \d+ %/ }).first().waitFor();
-    await page.locator(".graph .node text").filter({ hasText: /event time \d{4}-/ }).first().waitFor();
+    await page.locator(".graph .node text").filter({ hasText: /watermark \d{4}-/ }).first().waitFor();
     // The rate on the edge behind the source is what REST tells, which is what the source was asked for, however often one looks.
     const edge = page.getByRole("link", { name: /^Records from Source/ });
     await until("2000 records a second on an edge", async () => {
@@ -122,9 +128,15 @@ test("job: the graph, with rates, and the table of vertices", async () => {
 test("vertex: subtasks as REST counts them", async () => {
   const job = await cluster.get("/jobs/" + running);
   const v = job.vertices.find((x) => x.name.includes("counts"));
+  await until("a history", async () => (await cluster.get(`/jobs/${running}/vertices/${v.id}/history`)).samples.length > 2);
   await visit("vertex", path(running, "vertices", v.id), async (page) => {
     await page.getByRole("heading", { level: 2, name: v.name }).waitFor();
-    await page.locator("figure canvas").first().waitFor();
+    await page.locator(".key").filter({ hasText: /^in [1-9]/ }).waitFor();
+    const box = await drawer(page).boundingBox();
+    assert.ok(box.y + box.height <= page.viewportSize().height, "the drawer ends below the screen");
+  });
+  await visit("vertex-tabs", path(running, "vertices", v.id), async (page) => {
+    await pane(page, "Subtasks");
     const of = await cluster.get(`/jobs/${running}/vertices/${v.id}`);
     for (const s of of.subtasks) {
       await shows(page, page.getByRole("row"), s.endpoint);
@@ -133,43 +145,50 @@ test("vertex: subtasks as REST counts them", async () => {
     await page.getByText("By TaskManager").click();
     const { taskmanagers } = await cluster.get(`/jobs/${running}/vertices/${v.id}/taskmanagers`);
     await page.locator("details").getByRole("link", { name: taskmanagers[0].endpoint }).waitFor();
-    const pressure = page.locator("section").filter({ has: page.getByRole("heading", { name: /^Backpressure/ }) });
-    await shows(page, pressure.getByRole("row"), async () => (await cluster.get(`/jobs/${running}/vertices/${v.id}/backpressure`)).subtasks[0].backpressureLevel);
-    const marks = page.locator("section").filter({ has: page.getByRole("heading", { name: "Watermarks" }) });
+    await page.screenshot({ path: join(shots, "vertex-subtasks.png") });
+    await pane(page, "Backpressure");
+    await shows(page, drawer(page).getByRole("row"), async () => (await cluster.get(`/jobs/${running}/vertices/${v.id}/backpressure`)).subtasks[0].backpressureLevel);
+    await pane(page, "Watermarks");
+    const marks = drawer(page);
     await marks.getByText(/Held by subtask [01] of Source.* which has sent \d{4}-/).waitFor();
     // Watermarks move: the page has to come to one that REST has told before.
     const [before] = await cluster.get(`/jobs/${running}/vertices/${v.id}/watermarks`);
     await until("watermarks go on", async () => Number(await marks.getByRole("row").nth(1).getByRole("cell").last().innerText()) >= Number(before.value));
+    await pane(page, "Metrics");
     await page.getByLabel("Add a chart").selectOption("numRecordsInPerSecond");
     await page.getByRole("button", { name: "Remove the chart of numRecordsInPerSecond" }).waitFor();
-    await page.locator(".charts .key").filter({ hasText: /largest [\d.]+/ }).waitFor();
+    await page.locator(".charts .key").filter({ hasText: /max [\d.]+/ }).waitFor();
   });
 });
 
 test("source: accumulators of the vertex, and no watermarks of an input that it does not have", async () => {
   const job = await cluster.get("/jobs/" + running);
   const v = job.vertices.find((x) => x.name.startsWith("Source"));
-  await visit("source", path(running, "vertices", v.id), async (page) => {
+  await visit("source", path(running, "vertices", v.id, "accumulators"), async (page) => {
     await row(page, "seen <img").first().waitFor();
+    await pane(page, "Metrics");
     const charts = page.getByLabel("Add a chart");
     const bad = charts.locator("option").filter({ hasText: "bad__img" }).first();
     await bad.waitFor({ state: "attached" });
     await charts.selectOption(await bad.textContent());
     await page.getByRole("button", { name: /^Remove the chart of .*bad__img/ }).waitFor();
-    assert.equal(await page.getByRole("heading", { name: "Watermarks" }).count(), 0);
+    assert.equal(await page.getByRole("link", { name: "Watermarks" }).count(), 0);
+    await page.keyboard.press("Escape");
+    await drawer(page).waitFor({ state: "detached" });
   });
 });
 
 test("flame graph: taken when asked for, read with the keyboard", async () => {
   const job = await cluster.get("/jobs/" + running);
   const v = job.vertices.find((x) => x.name.startsWith("Source"));
-  await visit("flames", path(running, "vertices", v.id), async (page) => {
+  await visit("flames", path(running, "vertices", v.id, "flamegraph"), async (page) => {
     const all = page.getByRole("treeitem");
     const take = page.getByRole("button", { name: "Take a profile" });
     // In a second of a busy machine a task may not run, or not answer.
     const profile = (what, there) => until(what, async () => (await take.isVisible()) && ((await there()) || (await take.click(), false)));
     const has = (text) => async () => (await all.filter({ hasText: text }).count()) > 0;
     await profile("a profile", has("(*Task)."));
+    assert.equal(await has("go.shape")(), false);
     await all.first().focus();
     await page.keyboard.press("ArrowDown");
     const reached = await page.evaluate(() => document.activeElement.getAttribute("aria-label"));
@@ -178,10 +197,10 @@ test("flame graph: taken when asked for, read with the keyboard", async () => {
     await page.getByRole("button", { name: "Show all" }).waitFor();
     await page.keyboard.press("Escape");
     await shows(page, all, "all");
-    await page.getByLabel("Time spent").selectOption("off_cpu");
+    await page.getByRole("combobox", { name: /^Type/ }).selectOption("off_cpu");
     await profile("what tasks wait for", has("gopark"));
     const both = await all.first().getAttribute("aria-label");
-    await page.getByLabel("Of subtask").selectOption("1");
+    await page.getByRole("combobox", { name: /^Subtask/ }).selectOption("1");
     await profile("one subtask has less time than both", async () => (await all.count()) > 0 && (await all.first().getAttribute("aria-label")) !== both);
   });
 });
@@ -196,11 +215,21 @@ test("records: a sample of an edge, without what the program masks", async () =>
   });
 });
 
+test("records: the output of an operator within a chain", async () => {
+  const { operators } = await cluster.get(`/jobs/${running}/operators`);
+  const sink = operators.find((o) => o.name.startsWith("sink"));
+  await visit("records-operator", path(running, "vertices", sink.vertex, "records"), async (page) => {
+    await page.getByRole("combobox", { name: /^Operator/ }).selectOption(sink.id);
+    await page.getByRole("button", { name: "Watch" }).click();
+    await page.getByRole("cell").filter({ hasText: '"Key":' }).first().waitFor();
+  });
+});
+
 test("explain: one sentence at the top of a job, with its proof", async () => {
   await visit("explain", path(running), async (page) => {
     const told = () => cluster.get(`/jobs/${running}/explain`);
     await until("nothing holds the job back", async () => (await told()).cause === "none");
-    await shows(page, page.getByRole("status"), async () => (await told()).sentence);
+    await shows(page, page.getByRole("status"), "Nothing holds the job back: it reads ");
   });
 });
 
@@ -214,7 +243,7 @@ test("explain: what a job suffers from, and the way to the vertex that is to bla
     await visit("explain-slow", path(job), async (page) => {
       const why = page.getByRole("status").filter({ hasText: "holds the job back" });
       await why.getByText(told.metric).waitFor();
-      await why.getByRole("link").click();
+      await why.getByRole("link").first().click();
       await page.waitForURL(new RegExp(`/vertices/${told.vertex}$`));
     });
   } finally {
@@ -270,6 +299,20 @@ test("exceptions: the cause of a failure, word for word", async () => {
   });
 });
 
+test("a failed job: the cause comes first, the vertex is marked, and its output is one click away", async () => {
+  await visit("failed", path(failed), async (page) => {
+    await shows(page, page.getByRole("status"), "planned failure <img");
+    await page.locator(".graph .node").filter({ hasText: "Source", has: page.locator(".frame.failed") }).waitFor();
+  });
+  await visit("job-logs", path(failed), async (page) => {
+    await page.getByRole("link", { name: "Worker output" }).click();
+    await shows(page, page.locator("pre"), "out | opened <img src=x");
+    await shows(page, page.locator("pre div").filter({ hasText: "err | time=" }), "planned failure");
+  });
+  const printed = await cluster.cli("logs", "-m", cluster.url, "--stdout", running.slice(0, 8));
+  assert.match(printed, /^(opened <img.*\n){2,}$/);
+});
+
 test("checkpoints: history as REST tells it, and one by subtask", async () => {
   await until("two checkpoints", async () => (await cluster.get(`/jobs/${running}/checkpoints`)).counts.completed > 1);
   await visit("checkpoints", path(running, "checkpoints"), async (page) => {
@@ -279,9 +322,9 @@ test("checkpoints: history as REST tells it, and one by subtask", async () => {
     await until("the page counts them", async () => parseInt(await completed.innerText(), 10) >= before.counts.completed);
     const done = before.history.find((k) => k.status === "COMPLETED");
     await page.goto(`${cluster.url}/#/${path(running, "checkpoints", String(done.id))}`);
-    await page.getByRole("heading", { level: 2, name: `Checkpoint ${done.id} by subtask` }).waitFor();
+    await page.getByRole("heading", { level: 2, name: `Checkpoint ${done.id}` }).waitFor();
     await page.locator("details[open] table tbody tr").first().waitFor();
-    await page.getByText("All complete ones together").click();
+    await page.getByText("Summary").click();
     await row(page, "Median").waitFor();
   });
 });
@@ -293,7 +336,8 @@ test("accumulators: values as REST tells them", async () => {
       await shows(page, row(page, a.name), a.value);
     }
     await page.getByRole("link", { name: "Configuration", exact: true }).click();
-    await shows(page, page.locator("pre"), failed);
+    await shows(page, row(page, "jid"), failed);
+    await page.screenshot({ path: join(shots, "configuration.png") });
     await page.goto(`${cluster.url}/#/${path(running, "accumulators")}`);
     await row(page, "seen <img").waitFor();
   });
@@ -327,7 +371,8 @@ test("TaskManagers: slots, logs, goroutines", async () => {
     await shows(page, page.locator(".tile").filter({ hasText: "Resident memory" }), "MiB");
   });
   await visit("taskmanager-logs", `taskmanagers/${encodeURIComponent(busy.id)}/logs`, async (page) => {
-    await page.getByRole("link", { name: new RegExp(`worker-${running}-0.out`) }).click();
+    assert.match(await (await fetch(`${cluster.url}/v1/taskmanagers/${encodeURIComponent(busy.id)}/stdout`)).text(), /opened <img/);
+    await page.getByRole("link", { name: new RegExp(`worker-${running}-\\d+.out`) }).first().click();
     await shows(page, page.locator("pre"), "opened <img src=x");
   });
   await visit("taskmanager-goroutines", `taskmanagers/${encodeURIComponent(busy.id)}/threads`, async (page) => {
@@ -390,7 +435,7 @@ test("logs: a file that begins anew is read from its beginning", async () => {
   await visit("log-anew", "jobmanager/logs/" + name, async (page) => {
     await shows(page, page.locator("pre"), "the old file");
     writeFileSync(file, "the new file\n");
-    await shows(page, page.locator("pre"), "begins anew ---\nthe new file");
+    await shows(page, page.locator("pre"), "was rotated ---\nthe new file");
   });
 });
 
@@ -443,9 +488,9 @@ test("registry: who leads, every member, what is kept", async () => {
     const all = await members();
     assert.equal(all.length, 3);
     for (const { id, "rest-address": address } of all) {
-      await shows(page, row(page, address), async () => ((await members()).find((m) => m.id === id).leader ? "leads" : "follows"), `${id} leads or follows`);
+      await shows(page, row(page, address), async () => ((await members()).find((m) => m.id === id).leader ? "leader" : "follower"), `${id} leads or follows`);
     }
-    await shows(page, page.locator("p"), "3 of 3 voters are reached: 1 may be lost.");
+    await shows(page, page.locator("p"), "3 of 3 voters are reachable: 1 more may fail.");
     await shows(page, page.locator(".tile").filter({ hasText: "Leader" }), async () => (await cluster.get("/registry")).leader.member);
     await shows(page, row(page, "checkpoints"), running);
   };
@@ -482,6 +527,7 @@ test("topics: the jobs that they join, as one graph, and who reads how far behin
       const { subtasks } = await cluster.get("/topics/shop.orders");
       return `${subtasks[0].host}:${subtasks[0].port}`;
     });
+    await shows(page, row(page, "Card"), "string");
   });
   await Promise.all(jobs.map((id) => cluster.cli("cancel", "-m", cluster.url, id)));
   await Promise.all(jobs.map((id) => cluster.inState(id, "CANCELED")));
@@ -492,15 +538,15 @@ test("submit: upload, plan, run, savepoint, stop", async () => {
   await visit("submit", "submit", async (page) => {
     await page.getByLabel("Binary").setInputFiles(join(process.env.BIN, "program"));
     await page.getByRole("button", { name: "Upload" }).click();
-    await page.getByLabel("Arguments").fill('-rate "1 0"');
+    await page.getByLabel("Program arguments").fill('-rate "1 0"');
     await page.getByRole("button", { name: "Show plan" }).click();
     await page.getByText(/invalid value "1 0" for flag -rate/).waitFor(); // as one argument
-    await page.getByLabel("Arguments").fill("-rate 100");
+    await page.getByLabel("Program arguments").fill("-rate 100");
     await page.getByRole("button", { name: "Show plan" }).click();
-    await page.getByText("counts <img").first().waitFor();
+    await page.getByRole("group", { name: "Plan" }).locator(".node").filter({ hasText: "counts <img" }).waitFor();
     await page.screenshot({ path: join(shots, "submit-plan.png"), fullPage: true });
     const before = (await cluster.get("/jobs")).jobs.length;
-    await page.getByRole("button", { name: "Run", exact: true }).last().dblclick();
+    await page.getByRole("button", { name: "Submit", exact: true }).dblclick();
     await page.waitForURL(/#\/jobs\/[0-9a-f]{32}/);
     assert.equal((await cluster.get("/jobs")).jobs.length, before + 1, "a double click starts one job");
     job = page.url().split("/").pop();
@@ -511,7 +557,8 @@ test("submit: upload, plan, run, savepoint, stop", async () => {
     await page.getByRole("button", { name: /Really stop/ }).click();
     await cluster.inState(job, "FINISHED");
     await shows(page, page.locator("main .state"), "FINISHED");
-    await page.getByText(/Savepoint: file:.*savepoint-/).waitFor(); // the way to it stays
+    await page.reload();
+    await page.getByText(/Latest savepoint .*file:.*savepoint-/).waitFor();
   }, { expected: ["400"] });
 });
 
@@ -534,7 +581,7 @@ test("keyboard: to the content, through the graph, into a vertex", async () => {
   await visit("keyboard", path(running), async (page) => {
     await page.locator(".graph .node").first().waitFor();
     await page.keyboard.press("Tab");
-    assert.equal(await page.evaluate(() => document.activeElement.textContent), "To the content");
+    assert.equal(await page.evaluate(() => document.activeElement.textContent), "Skip to content");
     await page.keyboard.press("Enter");
     assert.equal(await page.evaluate(() => document.activeElement.id), "main");
     const reached = async () => page.evaluate(() => document.activeElement.getAttribute("href") ?? "");

@@ -149,7 +149,7 @@ export interface Overview {
   "jobs-finished": number;
   "jobs-cancelled": number;
   "jobs-failed": number;
-  "flink-version": string;
+  "flink-commit": string; // the version of flink-go
 }
 
 export type Counts = Record<string, number>;
@@ -201,6 +201,7 @@ export interface Job {
   "start-time": number;
   "end-time": number;
   duration: number;
+  "job-type": string;
   now: number; // by the server's clock
   maxParallelism: number;
   timestamps: Record<string, number>;
@@ -295,7 +296,7 @@ export interface Topic {
   "on-slow": string;
   epoch: number;
   subscribers: { name: string; job: string; "job-name": string; connected: number; lag: number; unacknowledged: number; epoch: number }[];
-  schema?: unknown;
+  schema?: Schema;
   subtasks?: { subtask: number; host: string; port: number }[];
 }
 
@@ -336,7 +337,33 @@ export interface Backpressure {
   subtasks?: { subtask: number; backpressureLevel: string; ratio: number; idleRatio: number; busyRatio: number }[];
 }
 
+export interface Sample {
+  timestamp: number;
+  "records-in": number;
+  "records-out": number;
+  busy: number;
+  backpressured: number;
+  lag: number | null;
+}
+
+export interface JobHealth {
+  jid: string;
+  health: string;
+  sentence: string;
+}
+
+export interface Schema {
+  kind: string;
+  type?: string;
+  len?: number;
+  fields?: { name: string; type: Schema }[];
+  key?: Schema;
+  elem?: Schema;
+}
+
 export interface Explanation {
+  health: string;
+  also?: Explanation[];
   cause: string;
   sentence: string;
   vertex: string | null;

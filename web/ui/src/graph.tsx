@@ -2,8 +2,8 @@
 import dagre from "@dagrejs/dagre";
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
-import type { Job, Mark } from "./api";
-import { count, known, percent, watermark } from "./format";
+import type { Job, Mark, PlanNode } from "./api";
+import { count, known, percent, plain, watermark } from "./format";
 
 // A Way leads from one node to another, with words above and below it.
 export interface Way {
@@ -31,9 +31,9 @@ export function Drawing({ label, nodes, ways, node }: { label: string; nodes: { 
   }, [shape]);
   const { width = 1, height = 1 } = layout.graph();
   // As large as there is room for, but never too small to read: then one scrolls.
-  const fit = `max(${0.9 * width}px, min(100%, ${1.25 * width}px, ${(60 * width) / height}vh))`;
+  const fit = `max(${0.8 * width}px, min(100%, ${1.15 * width}px, ${(60 * width) / height}vh))`;
   return (
-    <div class="scroll card drawing">
+    <div class="scroll card drawing" tabIndex={0}>
       <svg class="graph" role="group" aria-label={label} viewBox={`0 0 ${width} ${height}`} style={{ width: fit }}>
         <defs>
           <marker id="arrow" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="8" markerHeight="8" orient="auto">
@@ -79,11 +79,47 @@ export function Drawing({ label, nodes, ways, node }: { label: string; nodes: { 
 }
 
 const width = 250;
-const height = 112;
+const height = 128;
 
 // late are the vertices for which others wait, because their event time is more than a second behind.
 const late = (marks: Map<string, Mark>) =>
   new Set([...marks.values()].flatMap(({ "waits-for": w }) => (w && Number(w.first) - Number(w.watermark) > 1000 ? [w.id] : [])));
+
+// Name writes the name of a vertex on at most two lines.
+function Name({ text }: { text: string }) {
+  const most = 30; // characters
+  const space = text.lastIndexOf(" ", most);
+  const end = text.length <= most || space < most / 2 ? most : space;
+  const rest = text.slice(end).trim();
+  return (
+    <svg width={width - 6} height={44} font-weight="600">
+      <text x={10} y={21}>{text.slice(0, end)}</text>
+      <text x={10} y={37}>{rest.length > most ? rest.slice(0, most - 1) + "…" : rest}</text>
+    </svg>
+  );
+}
+
+// Plan draws the graph of a job that has not been submitted.
+export function Plan({ nodes }: { nodes: PlanNode[] }) {
+  return (
+    <Drawing
+      label="Plan"
+      nodes={nodes.map((n) => ({ id: n.id, width, height: 70 }))}
+      ways={nodes.flatMap((n) => (n.inputs ?? []).map((i) => ({ from: i.id, to: n.id, above: i.ship_strategy, below: "" })))}
+      node={(id) => {
+        const n = nodes.find((x) => x.id === id)!;
+        return (
+          <g class="node">
+            <title>{plain(n.description)}</title>
+            <rect class="frame" width={width} height={70} rx={8} />
+            <Name text={plain(n.description).replace(/\n[\s:]*[+:]- /g, " -> ")} />
+            <text class="soft" x={10} y={58}>parallelism {n.parallelism}</text>
+          </g>
+        );
+      }}
+    />
+  );
+}
 
 export function Graph({ job, marks, selected }: { job: Job; marks: Map<string, Mark>; selected?: string }) {
   const vertices = new Map(job.vertices.map((v) => [v.id, v]));
@@ -104,7 +140,7 @@ export function Graph({ job, marks, selected }: { job: Job; marks: Map<string, M
       const rate = passes(i.id, n.id);
       return {
         from: i.id, to: n.id, above: i.ship_strategy, below: rate === undefined ? "" : count(rate) + "/s",
-        look: { href: `#/jobs/${job.jid}/edges/${i.id}:${n.id}`, label: `Records from ${name(i.id)} to ${name(n.id)}`, title: "Look at the records" },
+        look: { href: `#/jobs/${job.jid}/edges/${i.id}:${n.id}`, label: `Records from ${name(i.id)} to ${name(n.id)}`, title: "Sample the records" },
       };
     }),
   );
@@ -119,32 +155,30 @@ export function Graph({ job, marks, selected }: { job: Job; marks: Map<string, M
         const text = name(id);
         const busy = mark?.busy ?? 0;
         const back = Math.min(mark?.backpressured ?? 0, 1 - busy);
-        const idle = 1 - busy - back;
         const several = (nodes.get(id)?.parallelism ?? 1) > 1;
         return (
           <a class="node" href={`#/jobs/${job.jid}/vertices/${id}`} aria-current={selected === id ? "true" : undefined} aria-label={`${text}, ${v?.status ?? ""}`}>
             <title>{text}</title>
-            <rect class="frame" width={width} height={height} rx={8} />
+            <rect class={v?.status === "FAILED" ? "frame failed" : "frame"} width={width} height={height} rx={8} />
             {mark && (
               <g transform={`translate(10 ${height - 18})`}>
-                <rect class="fill-idle" width={(width - 20) * idle} height={8} />
-                <rect class="fill-back" x={(width - 20) * idle} width={(width - 20) * back} height={8} />
-                <rect class="fill-busy" x={(width - 20) * (idle + back)} width={(width - 20) * busy} height={8} />
+                <rect class="fill-idle" width={width - 20} height={8} />
+                <rect class="fill-busy" width={(width - 20) * busy} height={8} />
+                <rect class="fill-back" x={(width - 20) * busy} width={(width - 20) * back} height={8} />
               </g>
             )}
-            <svg width={width - 6} height={30}>
-              <text x={10} y={22} font-weight="600">
-                {text.length > 30 ? text.slice(0, 29) + "…" : text}
-              </text>
-            </svg>
-            <text class="soft" x={10} y={42}>
+            <Name text={text} />
+            <text class={v?.status === "FAILED" ? "failed" : "soft"} x={10} y={56}>
               {`${v?.status ?? ""} · parallelism ${nodes.get(id)?.parallelism}`}
             </text>
-            <text class="soft" x={10} y={62}>
+            <text class="soft" x={10} y={72}>
               {mark ? `busy ${percent(busy)} · backpressured ${percent(mark.backpressured)}${several ? " (max)" : ""}` : ""}
             </text>
-            <text class={last.has(id) ? "late" : "soft"} x={10} y={80}>
-              {mark && timed ? `event time ${watermark(Number(mark.watermark))}${last.has(id) ? " holds others back" : ""}` : ""}
+            <text class="soft" x={10} y={88}>
+              {mark && timed ? `watermark ${watermark(Number(mark.watermark))}` : ""}
+            </text>
+            <text class="late" x={10} y={103}>
+              {last.has(id) ? "holds back the watermark" : ""}
             </text>
           </a>
         );

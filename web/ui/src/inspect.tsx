@@ -17,9 +17,9 @@ interface Profile {
 }
 
 const kinds = [
-  ["full", "All"],
-  ["on_cpu", "Computing"],
-  ["off_cpu", "Waiting"],
+  ["full", "Mixed"],
+  ["on_cpu", "On-CPU"],
+  ["off_cpu", "Off-CPU"],
 ] as const;
 
 // Flames shows where the tasks of a vertex spend their time, or one of them, when somebody asks.
@@ -43,13 +43,12 @@ export function Flames({ at, subtasks }: { at: string; subtasks: number }) {
   }, [at, kind, subtask, turn]);
   return (
     <section>
-      <h2>Flame graph</h2>
       <div class="row">
         <button onClick={() => again(turn + 1)} disabled={busy}>
           {busy ? "Taking a profile …" : "Take a profile"}
         </button>
         <label>
-          Time spent
+          Type
           <select value={kind} onChange={(e) => choose(e.currentTarget.value)}>
             {kinds.map(([key, name]) => (
               <option key={key} value={key}>{name}</option>
@@ -58,7 +57,7 @@ export function Flames({ at, subtasks }: { at: string; subtasks: number }) {
         </label>
         {subtasks > 1 && (
           <label>
-            Of subtask
+            Subtask
             <select value={subtask} onChange={(e) => pick(e.currentTarget.value)}>
               <option value="">all</option>
               {Array.from({ length: subtasks }, (_, i) => <option key={i} value={i}>{i}</option>)}
@@ -70,7 +69,7 @@ export function Flames({ at, subtasks }: { at: string; subtasks: number }) {
       <Problem of={error} />
       {graph?.endTimestamp === -1 && <p class="soft">The tasks have ended.</p>}
       {graph?.endTimestamp === -2 && <p class="soft">Flame graphs are switched off (rest.flamegraph.enabled).</p>}
-      {graph?.data && (graph.data.value > 0 ? <FlameGraph key={graph.endTimestamp + graph.kind} root={graph.data} /> : <p class="soft">Nothing was seen.</p>)}
+      {graph?.data && (graph.data.value > 0 ? <FlameGraph key={graph.endTimestamp + graph.kind} root={graph.data} /> : <p class="soft">No samples.</p>)}
     </section>
   );
 }
@@ -165,7 +164,7 @@ function FlameGraph({ root }: { root: FlameNode }) {
               onClick={() => show(f.node)}
               onKeyDown={(e) => key(e, i)}
             >
-              {text.replace(/^.*\//, "")}
+              {text.replace(/^[^[]*\//, "")}
             </div>
           );
         })}
@@ -188,8 +187,10 @@ const kept = 50;
 // Records shows a sample of what passes the edges of a vertex, or one edge, as long as it is watched.
 export function Records({ job, vertex, to }: { job: Job; vertex: string; to?: string }) {
   const [watching, watch] = useState(to !== undefined);
+  const [operator, pick] = useState("");
+  const operators = usePoll<{ operators: { id: string; name: string; vertex: string }[] }>(to ? null : `/jobs/${job.jid}/operators`, 60000).value?.operators;
   const over = ended(job.state);
-  const seen = usePoll<{ records: Tapped[] }>(watching && !over ? `/jobs/${job.jid}/vertices/${vertex}/records?limit=20&wait=2s${to ? "&to=" + to : ""}` : null, 200);
+  const seen = usePoll<{ records: Tapped[] }>(watching && !over ? `/jobs/${job.jid}/vertices/${vertex}/records?limit=20&wait=2s${to ? "&to=" + to : operator && "&operator=" + operator}` : null, 200);
   const all = useRef<Tapped[]>([]);
   const last = useRef(0);
   if (seen.value && seen.at !== last.current) {
@@ -200,14 +201,22 @@ export function Records({ job, vertex, to }: { job: Job; vertex: string; to?: st
   const several = new Set(all.current.map((r) => r.from + r.to)).size > 1;
   return (
     <section>
-      <h2>Records</h2>
       <div class="row">
+        {operators && (
+          <label>
+            Operator
+            <select value={operator} onChange={(e) => ((all.current = []), pick(e.currentTarget.value))}>
+              <option value="">whole vertex</option>
+              {operators.filter((o) => o.vertex === vertex).map((o) => <option key={o.id} value={o.id}>{o.name}</option>)}
+            </select>
+          </label>
+        )}
         {!over && <button onClick={() => watch(!watching)}>{watching ? "Stop" : "Watch"}</button>}
-        <span class="soft">{over ? "The job has ended." : watching && all.current.length === 0 ? "Nothing has passed yet." : "A sample, ten a second at most. Fields that the program masks are not shown."}</span>
+        <span class="soft">{over ? "The job has ended." : watching && all.current.length === 0 ? "No records yet." : "Samples at most ten records a second. Masked fields are hidden."}</span>
       </div>
       <Problem of={seen.error} />
       {all.current.length > 0 && (
-        <div class="scroll">
+        <div class="scroll" tabIndex={0}>
           <table>
             <thead>
               <tr>

@@ -1,12 +1,19 @@
 // Overview and lists of jobs.
 import { useState } from "preact/hooks";
-import { usePoll, type JobLine, type Member, type Overview } from "./api";
+import { usePoll, type JobHealth, type JobLine, type Member, type Overview } from "./api";
 import { duration, time } from "./format";
-import { Problem, State, Tasks, Tile, useSort } from "./parts";
+import { Health, Problem, State, Tasks, Tile, useSort } from "./parts";
 
 export const ended = (state: string) => ["FINISHED", "CANCELED", "FAILED"].includes(state);
 
-function JobTable({ jobs, none }: { jobs: JobLine[]; none: string }) {
+const Diagnosis = ({ of }: { of?: JobHealth }) => (
+  <td class="diagnosis">
+    {of ? <Health of={of.health} /> : "–"}
+    {of && of.health !== "healthy" && <div class="soft">{of.sentence}</div>}
+  </td>
+);
+
+function JobTable({ jobs, none, health }: { jobs: JobLine[]; none: string; health?: Map<string, JobHealth> }) {
   const { sorted, head } = useSort(jobs, { Name: (j) => j.name, State: (j) => j.state, Started: (j) => j["start-time"], Ended: (j) => j["end-time"], Duration: (j) => j.duration });
   if (jobs.length === 0) {
     return <p class="soft">{none}</p>;
@@ -18,8 +25,9 @@ function JobTable({ jobs, none }: { jobs: JobLine[]; none: string }) {
           <tr>
             {head("Name")}
             {head("State")}
+            {health && <th>Health</th>}
             {head("Started")}
-            {head("Ended")}
+            {!health && head("Ended")}
             {head("Duration", "n")}
             <th>Subtasks</th>
           </tr>
@@ -35,8 +43,9 @@ function JobTable({ jobs, none }: { jobs: JobLine[]; none: string }) {
               <td>
                 <State of={j.state} />
               </td>
-              <td>{time(j["start-time"])}</td>
-              <td>{time(j["end-time"])}</td>
+              {health && <Diagnosis of={health.get(j.jid)} />}
+              <td class="one">{time(j["start-time"])}</td>
+              {!health && <td class="one">{time(j["end-time"])}</td>}
               <td class="n">{duration(j.duration)}</td>
               <td>
                 <Tasks of={j.tasks} />
@@ -53,6 +62,7 @@ export function OverviewPage() {
   const overview = usePoll<Overview>("/overview");
   const jobs = usePoll<{ jobs: JobLine[] }>("/jobs/overview");
   const members = usePoll<{ members: Member[] }>("/registry/members", 5000).value?.members; // none where there is no registry
+  const health = new Map(usePoll<{ jobs: JobHealth[] }>("/jobs/health", 3000).value?.jobs.map((h) => [h.jid, h]));
   const o = overview.value;
   const [wanted, want] = useState("");
   const [most, show] = useState(50);
@@ -64,7 +74,7 @@ export function OverviewPage() {
       <Problem of={overview.error ?? jobs.error} />
       {o && (
         <div class="tiles">
-          <Tile name="Slots free">
+          <Tile name="Available task slots">
             {o["slots-available"]} <span class="soft">of {o["slots-total"]}</span>
           </Tile>
           <Tile name="TaskManagers">{o.taskmanagers}</Tile>
@@ -81,13 +91,13 @@ export function OverviewPage() {
       )}
       {o && o.taskmanagers === 0 && <div class="notice">No TaskManager is registered: jobs wait until there are slots.</div>}
       <label>
-        Only jobs with this name or id
+        Filter by name or ID
         <input type="search" value={wanted} onInput={(e) => want(e.currentTarget.value)} />
       </label>
-      <h2>Running</h2>
-      <JobTable jobs={all.filter((j) => !ended(j.state))} none="No job is running." />
-      <h2>Ended</h2>
-      <JobTable jobs={over.slice(0, most)} none="No job has ended yet." />
+      <h2>Running jobs</h2>
+      <JobTable jobs={all.filter((j) => !ended(j.state))} none="No job is running." health={health} />
+      <h2>Completed jobs</h2>
+      <JobTable jobs={over.slice(0, most)} none="No job has completed yet." />
       {over.length > most && <button onClick={() => show(over.length)}>Show all {over.length}</button>}
     </>
   );

@@ -3,7 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import { address, read, send, serverNow, usePoll, type Member, type Registry, type TaskManager, type Worker } from "./api";
 import { bytes, count, duration } from "./format";
 import { Gauges, processGauges } from "./metrics";
-import { Problem } from "./parts";
+import { Problem, Settings } from "./parts";
 import { RegistryView } from "./registry";
 
 export function TaskManagersPage() {
@@ -13,12 +13,12 @@ export function TaskManagersPage() {
     <>
       <h1>TaskManagers</h1>
       <Problem of={seen.error} />
-      {seen.value && all.length === 0 && <p class="soft">None is registered.</p>}
+      {seen.value && all.length === 0 && <p class="soft">No TaskManager is registered.</p>}
       {all.length > 0 && (
         <div class="scroll">
           <table>
             <thead>
-              <tr><th>Name</th><th class="n">Slots free</th><th class="n">CPU cores</th><th class="n">Memory</th><th class="n">Last heartbeat</th></tr>
+              <tr><th>Name</th><th class="n">Free slots</th><th class="n">CPU cores</th><th class="n">Memory</th><th class="n">Last heartbeat</th></tr>
             </thead>
             <tbody>
               {all.map((t) => (
@@ -167,7 +167,7 @@ function Logs({ at, file }: { at: string; file?: string }) {
       const size = logs.find((l) => l.name === file)?.size;
       let words = "";
       if (size !== undefined && size < next) { // a process that starts, or has written enough, begins a new one
-        [next, words, decoder] = [0, "\n--- the file begins anew ---\n", new TextDecoder()];
+        [next, words, decoder] = [0, "\n--- the file was rotated ---\n", new TextDecoder()];
       }
       if (size !== undefined && size - next > shown) {
         [next, words, decoder] = [size - shown, "…", new TextDecoder()];
@@ -217,7 +217,7 @@ function Logs({ at, file }: { at: string; file?: string }) {
         <>
           <div class="row">
             <h2>{file}</h2>
-            <a href={address(path)} download={file}>Download all of it</a>
+            <a href={address(path)} download={file}>Download</a>
           </div>
           <pre tabIndex={0}>{content || "(empty)"}</pre>
         </>
@@ -236,7 +236,7 @@ function Threads({ at }: { at: string }) {
   return (
     <>
       <Problem of={error} />
-      <button onClick={() => again(turn + 1)}>Take another</button>
+      <button onClick={() => again(turn + 1)}>Refresh</button>
       <pre tabIndex={0}>{(all ?? []).map((t) => t.stringifiedThreadInfo).join("\n\n")}</pre>
     </>
   );
@@ -256,7 +256,7 @@ export function JobManagerPage({ id, tab, file }: { id: string; tab: string; fil
   const name = id || leader;
   return (
     <>
-      <h1>JobManager {name && <span class="soft">{name}{name === leader && ", which leads"}</span>}</h1>
+      <h1>JobManager {name && <span class="soft">{name}{name === leader && " (leader)"}</span>}</h1>
       {members.length > 1 && (
         <nav class="row" aria-label="Members">
           {["", ...members.map((m) => m.id)].map((m) => (
@@ -287,7 +287,7 @@ export function JobManagerPage({ id, tab, file }: { id: string; tab: string; fil
           </tbody>
         </table>
       )}
-      {tab === "environment" && environment.value !== undefined && <pre tabIndex={0}>{JSON.stringify(environment.value, null, 2)}</pre>}
+      {tab === "environment" && environment.value !== undefined && <Settings of={environment.value} />}
       {tab === "logs" && <Logs key={name} at={at} file={file} />}
       {tab === "threads" && <Threads key={name} at={at} />}
     </>

@@ -50,12 +50,12 @@ function useTheme(): [string, () => void] {
 const Nowhere = () => (
   <>
     <h1>There is no such page</h1>
-    <a href="#/">To the overview</a>
+    <a href="#/">Go to the overview</a>
   </>
 );
 
 function Page({ route }: { route: string[] }) {
-  const [kind, id = "", tab = "", item] = route;
+  const [kind, id = "", tab = "", item, pane = ""] = route;
   switch (kind) {
     case "":
       return <OverviewPage />;
@@ -64,7 +64,7 @@ function Page({ route }: { route: string[] }) {
       if (!/^\w*$/.test(id) || !/^[\w:]*$/.test(item ?? "")) {
         return <Nowhere />;
       }
-      return id ? <JobPage key={id} id={id} tab={tab} item={item} /> : <OverviewPage />;
+      return id ? <JobPage key={id} id={id} tab={tab} item={item} pane={pane} /> : <OverviewPage />;
     case "taskmanagers":
       return id ? <TaskManagerPage id={id} tab={tab} file={item} /> : <TaskManagersPage />;
     case "jobmanager":
@@ -80,7 +80,7 @@ function Page({ route }: { route: string[] }) {
   }
 }
 
-const places = [["", "Overview"], ["topics", "Topics"], ["taskmanagers", "TaskManagers"], ["jobmanager", "JobManager"], ["submit", "Submit"]] as const;
+const places = [["", "Overview"], ["topics", "Topics"], ["taskmanagers", "TaskManagers"], ["jobmanager", "JobManager"], ["submit", "Submit new job"]] as const;
 
 function App() {
   const route = useRoute();
@@ -99,7 +99,7 @@ function App() {
   }, [route[0]]);
   return (
     <>
-      <a class="skip" href="#main" onClick={(e) => { e.preventDefault(); document.getElementById("main")?.focus(); }}>To the content</a>
+      <a class="skip" href="#main" onClick={(e) => { e.preventDefault(); document.getElementById("main")?.focus(); }}>Skip to content</a>
       <header>
         <strong>flink-go</strong>
         <nav aria-label="Main">
@@ -114,7 +114,7 @@ function App() {
             Others: {others.map((m) => <a key={m.id} href={m["rest-address"] + "/" + location.hash} style={{ marginLeft: ".5em" }}>{m.id}</a>)}
           </span>
         )}
-        <span class="soft">{overview.value?.["flink-version"]}</span>
+        <span class="soft">{overview.value?.["flink-commit"].replace("flink-go ", "")}</span>
         {has("rest.auth.type", "token") && <form method="post" action="login/out"><button>Sign out</button></form>}
         <button onClick={toggle}>{other === "dark" ? "Dark" : "Light"}</button>
       </header>

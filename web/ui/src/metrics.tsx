@@ -26,7 +26,6 @@ export function MetricCharts({ at }: { at: string }) {
   const rest = names.filter((name) => !shown.includes(name));
   return (
     <section>
-      <h2>Metrics</h2>
       <Problem of={seen.error} />
       <label>
         Add a chart
@@ -56,7 +55,7 @@ function MetricChart({ at, name, onClose }: { at: string; name: string; onClose:
   return (
     <div>
       <Problem of={seen.error} />
-      <Chart title={name} names={["least", "mean", "largest"]} data={data} format={format} />
+      <Chart title={name} names={["min", "avg", "max"]} data={data} format={format} />
       <button onClick={onClose} aria-label={`Remove the chart of ${name}`}>
         Remove
       </button>
@@ -70,7 +69,7 @@ export function Pressure({ at }: { at: string }) {
   const subtasks = seen.value?.subtasks ?? [];
   return (
     <section>
-      <h2>Backpressure{seen.value?.backpressureLevel ? `: ${seen.value.backpressureLevel}` : ""}</h2>
+      <p>{seen.value?.backpressureLevel ? `Backpressure status: ${seen.value.backpressureLevel}` : seen.value && "No subtask is running."}</p>
       <Problem of={seen.error} />
       {subtasks.length > 0 && (
         <div class="scroll" tabIndex={0}>
@@ -103,23 +102,19 @@ export function Watermarks({ job, mark, at }: { job: Job; mark?: Mark; at: strin
   const last = mark?.["waits-for"];
   const sent = Number(last?.watermark);
   const lead = Number(last?.first) - sent;
-  if (all.length === 0 && !seen.error) {
-    return null; // sources have no input
-  }
   return (
     <section>
-      <h2>Watermarks</h2>
       <Problem of={seen.error} />
       {last && (
         <p>
           Held by subtask {last.subtask} of <a href={`#/jobs/${job.jid}/vertices/${last.id}`}>{job.vertices.find((v) => v.id === last.id)?.name}</a>, which has sent {watermark(sent)}
-          {known(sent) && lead > 0 ? `, ${duration(lead)} behind the first` : ""}.
+          {known(sent) && lead > 0 ? `, ${duration(lead)} behind the most advanced subtask` : ""}.
         </p>
       )}
       <div class="scroll" tabIndex={0}>
         <table>
           <thead>
-            <tr><th class="n">Subtask</th><th>Watermark of its input</th><th class="n">Milliseconds</th></tr>
+            <tr><th class="n">Subtask</th><th>Input watermark</th><th class="n">Milliseconds</th></tr>
           </thead>
           <tbody>
             {all.map((m) => (
@@ -140,9 +135,8 @@ export function Watermarks({ job, mark, at }: { job: Job; mark?: Mark; at: strin
 export function VertexAccumulators({ at }: { at: string }) {
   const seen = usePoll<{ "user-accumulators": { name: string; type: string; value: string }[] }>(at + "/accumulators", 3000);
   const all = seen.value?.["user-accumulators"] ?? [];
-  return all.length === 0 ? null : (
+  return all.length === 0 ? <p class="soft">{seen.value && "The vertex has no accumulators."}</p> : (
     <section>
-      <h2>Accumulators</h2>
       <table>
         <thead>
           <tr><th>Name</th><th>Type</th><th>Value</th></tr>
@@ -181,8 +175,8 @@ export function Gauges({ at, names }: { at: string; names: readonly (readonly [i
 export const processGauges = [
   ["Status.JVM.CPU.Load", "CPU", percent],
   ["Status.Process.Memory.RSS", "Resident memory", bytes],
-  ["Status.JVM.Memory.Heap.Used", "Heap in use", bytes],
-  ["Status.JVM.Memory.Heap.Committed", "Heap taken", bytes],
+  ["Status.JVM.Memory.Heap.Used", "Heap used", bytes],
+  ["Status.JVM.Memory.Heap.Committed", "Heap committed", bytes],
   ["Status.JVM.Threads.Count", "Goroutines", count],
   ["Status.JVM.GarbageCollector.All.TimeMsPerSecond", "GC, ms per second", count],
   ["Status.JVM.FileDescriptor.Open", "Open files", count],

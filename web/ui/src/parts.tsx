@@ -8,6 +8,51 @@ import { percent, time } from "./format";
 
 export const State = ({ of }: { of: string }) => <span class={"state " + of}>{of}</span>;
 
+export const Health = ({ of }: { of: string }) => <span class={"state health-" + of}>{of}</span>;
+
+// Drawer shows details beside the page. Each tab has an address below at; Escape closes the drawer.
+export function Drawer(p: { title: string; close: string; at?: string; tabs?: readonly (readonly [string, string])[]; pane?: string; children: ComponentChildren }) {
+  const self = useRef<HTMLElement>(null);
+  useEffect(() => self.current?.focus({ preventScroll: true }), [p.pane]);
+  return (
+    <section class="drawer" aria-label="Details" tabIndex={-1} ref={self} onKeyDown={(e) => e.key === "Escape" && !e.defaultPrevented && (location.hash = p.close)}>
+      <div class="title">
+        <h2>{p.title}</h2>
+        <a href={p.close}>Close</a>
+      </div>
+      {p.tabs && (
+        <nav class="tabs" aria-label="Details">
+          {p.tabs.map(([key, name]) => (
+            <a key={key} href={`${p.at}${key && "/" + key}`} aria-current={p.pane === key ? "page" : undefined}>{name}</a>
+          ))}
+        </nav>
+      )}
+      <div class="pane" tabIndex={0}>{p.children}</div>
+    </section>
+  );
+}
+
+const flatten = (value: unknown, key: string): [string, string][] => {
+  if (value !== null && typeof value === "object" && !Array.isArray(value)) {
+    return Object.entries(value).flatMap(([name, inner]) => flatten(inner, key ? `${key}.${name}` : name));
+  }
+  return value === undefined || value === null ? [] : [[key, Array.isArray(value) ? value.join(", ") : String(value)]];
+};
+
+// Settings shows a JSON object as a table; nested keys are joined by dots.
+export const Settings = ({ of }: { of: unknown }) => (
+  <table>
+    <thead>
+      <tr><th>Key</th><th>Value</th></tr>
+    </thead>
+    <tbody>
+      {flatten(of, "").map(([key, value]) => (
+        <tr key={key}><td class="wrap">{key}</td><td class="wrap"><code>{value}</code></td></tr>
+      ))}
+    </tbody>
+  </table>
+);
+
 export const Tile = ({ name, children }: { name: string; children: ComponentChildren }) => (
   <div class="tile">
     <span class="soft">{name}</span>
@@ -84,6 +129,14 @@ export const LoadBar = ({ of }: { of?: { busy: number; back: number } }) =>
     <span class="soft">–</span>
   );
 
+export const LoadLegend = () => (
+  <p class="legend">
+    <span><i class="fill-busy" />Busy</span>
+    <span><i class="fill-back" />Backpressured</span>
+    <span><i class="fill-idle" />Idle</span>
+  </p>
+);
+
 // Ask is a button for what cannot be undone: it asks once more, until one goes elsewhere. The second click of a double click is no answer.
 export function Ask({ children, danger, onYes }: { children: string; danger?: boolean; onYes: () => void }) {
   const [sure, setSure] = useState(false);
@@ -137,7 +190,7 @@ export function useSeen(at: { current: Element | null }): boolean {
   return seen;
 }
 
-const colors = ["--accent", "--busy", "--back", "--good"];
+const palette = ["--accent", "--busy", "--back", "--good"];
 
 // useScheme is "light" or "dark", as the page is now.
 function useScheme(): string | undefined {
@@ -155,7 +208,7 @@ function useScheme(): string | undefined {
 const clock = (p: uPlot, at: number[]) => at.map((s) => ((p.scales.x!.max ?? 0) - (p.scales.x!.min ?? 0) > 86400 ? time(s * 1000).slice(5, 16) : time(s * 1000).slice(11)));
 
 // Chart draws lines over time. Its caption has the last values as text, which is also the key of the colors.
-export function Chart({ title, names, data, format }: { title: string; names: string[]; data: (number | null)[][]; format: (n: number) => string }) {
+export function Chart({ title, names, colors = palette, data, format }: { title: string; names: string[]; colors?: string[]; data: (number | null)[][]; format: (n: number) => string }) {
   const at = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>();
   const scheme = useScheme();
@@ -165,7 +218,7 @@ export function Chart({ title, names, data, format }: { title: string; names: st
     const p = new uPlot(
       {
         width: at.current!.clientWidth,
-        height: 170,
+        height: 150,
         cursor: { show: true },
         scales: {
           x: {
@@ -174,16 +227,16 @@ export function Chart({ title, names, data, format }: { title: string; names: st
               return p.data[0].length === 1 || to - from < 30 ? [last - 30, last] : [from, to];
             },
           },
-          ...(format === percent && { y: { range: [0, 1] as [number, number] } }),
+          y: { range: (_: uPlot, least: number, most: number): [number, number] => (format === percent ? [0, 1] : least < 0 || least > 1e11 ? [least - 1, most + 1] : [0, 1.1 * most || 1]) },
         },
         series: [{}, ...names.map((label, i) => ({ label, stroke: style.getPropertyValue(colors[i % colors.length]!), width: 1.5, points: { show: data[0]!.length < 30 } }))],
-        axes: [{ ...axis, space: 80, incrs: [1, 5, 10, 30, 60, 300, 600, 1800, 3600, 21600, 86400], values: clock }, { ...axis, size: 70, values: (_: uPlot, v: number[]) => v.map(format) }],
+        axes: [{ ...axis, size: 30, space: 80, incrs: [1, 5, 10, 30, 60, 300, 600, 1800, 3600, 21600, 86400], values: clock }, { ...axis, size: 70, values: (_: uPlot, v: number[]) => v.map(format) }],
       },
       data as uPlot.AlignedData,
       at.current!,
     );
     plot.current = p;
-    const resize = new ResizeObserver(() => p.setSize({ width: at.current?.clientWidth ?? 300, height: 170 }));
+    const resize = new ResizeObserver(() => p.setSize({ width: at.current?.clientWidth ?? 300, height: 150 }));
     resize.observe(at.current!);
     return () => {
       resize.disconnect();

@@ -17,7 +17,7 @@ export function RegistryView() {
       <Problem of={state.error ?? members.error} />
       {r && (
         <div class="tiles">
-          <Tile name="Leader">{r.leader?.member ?? "nobody"}</Tile>
+          <Tile name="Leader">{r.leader?.member ?? "none"}</Tile>
           <Tile name="Epoch">{r.leader?.epoch ?? "–"}</Tile>
           <Tile name="Term">{r.term}</Tile>
           <Tile name="Commit index">{r["commit-index"]}</Tile>
@@ -28,20 +28,20 @@ export function RegistryView() {
       {r?.problem && <div class="notice bad" role="alert">{r.problem}</div>}
       {voters.length > 0 && (
         <p class={spare < 0 ? "notice bad" : spare === 0 && voters.length > 1 ? "notice" : "soft"}>
-          {reached} of {voters.length} voters are reached: {spare < 0 ? "nothing new can be confirmed." : spare === 0 ? "none may be lost." : `${spare} may be lost.`}
+          {reached} of {voters.length} voters are reachable: {spare < 0 ? "there is no quorum." : spare === 0 ? "no further failure is tolerated." : `${spare} more may fail.`}
         </p>
       )}
       {all.length > 0 && (
         <div class="scroll" tabIndex={0}>
           <table>
             <thead>
-              <tr><th>Member</th><th>Role</th><th>Reached</th><th class="n">Applied</th><th class="n">Lag</th><th>REST</th><th>RPC</th><th>Raft</th></tr>
+              <tr><th>Member</th><th>Role</th><th>Reachable</th><th class="n">Applied</th><th class="n">Lag</th><th>REST</th><th>RPC</th><th>Raft</th></tr>
             </thead>
             <tbody>
               {all.map((m) => (
                 <tr key={m.id} aria-current={m.leader ? "true" : undefined}>
                   <td>{m.id}</td>
-                  <td>{m.leader ? "leads" : m.voter ? "follows" : "learns"}</td>
+                  <td>{m.leader ? "leader" : m.voter ? "follower" : "learner"}</td>
                   <td><span class={"state " + (m.reached ? "RUNNING" : "FAILED")}>{m.reached ? "yes" : "no"}</span></td>
                   <td class="n">{m["applied-index"]}</td>
                   <td class="n">{count(m.lag)}</td>

@@ -1,7 +1,8 @@
 // Upload of programs, their plans, and running them.
 import { useRef, useState } from "preact/hooks";
 import { send, usePoll, type PlanNode } from "./api";
-import { plain, time } from "./format";
+import { time } from "./format";
+import { Plan } from "./graph";
 import { Ask, Problem } from "./parts";
 
 interface Program {
@@ -32,7 +33,7 @@ export function SubmitPage() {
   };
   return (
     <>
-      <h1>Submit a program</h1>
+      <h1>Submit new job</h1>
       <div class="row">
         <label>
           Binary
@@ -46,7 +47,7 @@ export function SubmitPage() {
           <div class="row">
             <h2 style={{ flex: 1, margin: 0 }}>{p.name}</h2>
             <span class="soft">{time(p.uploaded)}</span>
-            <button aria-expanded={chosen === p.id} onClick={() => choose(chosen === p.id ? undefined : p.id)}>Run</button>
+            <button aria-expanded={chosen === p.id} onClick={() => choose(chosen === p.id ? undefined : p.id)}>{chosen === p.id ? "Hide options" : "Options"}</button>
             <Ask danger onYes={() => void send("DELETE", "/jars/" + encodeURIComponent(p.id)).catch(fail)}>Delete</Ask>
           </div>
           {chosen === p.id && <Run id={p.id} />}
@@ -81,7 +82,7 @@ function Run({ id }: { id: string }) {
   return (
     <>
       <label>
-        Arguments
+        Program arguments
         <input value={args} size={40} onInput={(e) => setArgs(e.currentTarget.value)} />
       </label>
       <label>
@@ -89,29 +90,21 @@ function Run({ id }: { id: string }) {
         <input value={parallelism} inputMode="numeric" size={6} onInput={(e) => setParallelism(e.currentTarget.value)} />
       </label>
       <label>
-        Savepoint to start from
+        Savepoint path
         <input value={savepoint} size={40} onInput={(e) => setSavepoint(e.currentTarget.value)} />
       </label>
       {savepoint && (
         <label>
-          Drop state that no operator takes
+          Allow non-restored state
           <input type="checkbox" checked={lenient} onChange={(e) => setLenient(e.currentTarget.checked)} />
         </label>
       )}
       <div class="row">
         <button onClick={show} disabled={busy}>Show plan</button>
-        <button class="main" onClick={run} disabled={busy}>Run</button>
+        <button class="main" onClick={run} disabled={busy}>Submit</button>
       </div>
       <Problem of={error} />
-      {plan && (
-        <ol>
-          {plan.map((n) => (
-            <li key={n.id}>
-              {plain(n.description)} <span class="soft">parallelism {n.parallelism}{n.inputs?.length ? ", reads " + n.inputs.map((i) => `${plan.findIndex((m) => m.id === i.id) + 1} (${i.ship_strategy})`).join(", ") : ""}</span>
-            </li>
-          ))}
-        </ol>
-      )}
+      {plan && <Plan nodes={plan} />}
     </>
   );
 }

@@ -1,5 +1,5 @@
 // Topics of pipelines, with the jobs that publish and read them: all jobs that belong together, as one drawing.
-import { usePoll, type Topic } from "./api";
+import { usePoll, type Schema, type Topic } from "./api";
 import { Drawing, type Way } from "./graph";
 import { count } from "./format";
 import { Problem } from "./parts";
@@ -16,7 +16,7 @@ export function TopicsPage({ name }: { name: string }) {
     <>
       <h1>Topics</h1>
       <Problem of={seen.error} />
-      {seen.value && topics.length === 0 && <p class="soft">No job publishes or reads a topic. Jobs join each other by <code>netty.Sink</code> and <code>netty.Source</code>.</p>}
+      {seen.value && topics.length === 0 && <p class="soft">No job publishes or reads a topic. Connect jobs with <code>netty.Sink</code> and <code>netty.Source</code>.</p>}
       {topics.length > drawn.length && <p class="soft">There are too many topics for one picture: it shows one that is chosen below, and the jobs and topics beside it.</p>}
       {drawn.length > 0 && <Joined topics={drawn} selected={name} states={new Map((jobs.value?.jobs ?? []).map((j) => [j.jid, j.state]))} />}
       {topics.length > 0 && <Table topics={topics} selected={name} />}
@@ -53,7 +53,7 @@ function Joined({ topics, selected, states }: { topics: Topic[]; selected: strin
   const nodes = [...[...names.keys()].map((id) => ({ id, width, height })), ...topics.map((t) => ({ id: "topic " + t.name, width, height }))];
   const boxes = new Map<string, { title: string; about: string; href: string }>([
     ...[...names].map(([id, name]) => [id, { title: name || id.slice(0, 8), about: states.get(id) ?? "no longer known", href: "#/jobs/" + id }] as const),
-    ...topics.map((t) => ["topic " + t.name, { title: t.name, about: t.job ? `${t.registered} of ${t.parallelism} subtasks publish` : "nobody publishes it", href: "#/topics/" + encodeURIComponent(t.name) }] as const),
+    ...topics.map((t) => ["topic " + t.name, { title: t.name, about: t.job ? `${t.registered} of ${t.parallelism} subtasks publish` : "no publisher", href: "#/topics/" + encodeURIComponent(t.name) }] as const),
   ]);
   return (
     <Drawing
@@ -91,8 +91,8 @@ function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
       <table>
         <thead>
           <tr>
-            <th>Topic</th><th>Publisher</th><th>Delivery</th><th>Slow subscribers</th><th class="n">Checkpoint</th><th>Subscriber</th>
-            <th class="n">Connected subtasks</th><th class="n">Lag, records</th><th class="n">Unacknowledged</th><th class="n">Has checkpoint</th>
+            <th>Topic</th><th>Publisher</th><th>Delivery</th><th>On slow</th><th class="n">Checkpoint</th><th>Subscriber</th>
+            <th class="n">Connected</th><th class="n">Lag (records)</th><th class="n">Unacknowledged</th><th class="n">Acked checkpoint</th>
           </tr>
         </thead>
         <tbody>
@@ -100,7 +100,7 @@ function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
             (t.subscribers.length ? t.subscribers : [undefined]).map((s, i) => (
               <tr key={t.name + i} aria-current={t.name === selected ? "true" : undefined}>
                 <td>{i === 0 && <a href={"#/topics/" + encodeURIComponent(t.name)}>{t.name}</a>}</td>
-                <td class="wrap">{i === 0 && (t.job ? <a href={"#/jobs/" + t.job}>{t["job-name"]}</a> : <span class="soft">nobody</span>)}</td>
+                <td class="wrap">{i === 0 && (t.job ? <a href={"#/jobs/" + t.job}>{t["job-name"]}</a> : <span class="soft">none</span>)}</td>
                 <td class="one">{i === 0 && t.delivery}</td>
                 <td>{i === 0 && t["on-slow"]}</td>
                 <td class="n">{i === 0 && (t.epoch || "–")}</td>
@@ -113,7 +113,7 @@ function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
                     <td class="n">{s.epoch || "–"}</td>
                   </>
                 ) : (
-                  <td class="soft" colSpan={5}>nobody reads it</td>
+                  <td class="soft" colSpan={5}>no subscribers</td>
                 )}
               </tr>
             )),
@@ -123,6 +123,17 @@ function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
     </div>
   );
 }
+
+// typeName spells a schema as a Go type.
+function typeName(s?: Schema): string {
+  const elem = s?.elem ? typeName(s.elem) : "";
+  const names: Record<string, string> = { slice: "[]" + elem, array: `[${s?.len}]${elem}`, pointer: "*" + elem, bytes: "[]byte", time: "time.Time" };
+  return s?.type || (s?.kind === "map" ? `map[${typeName(s.key)}]${elem}` : (names[s?.kind ?? ""] ?? s?.kind ?? ""));
+}
+
+// fields lists the fields of a schema and those nested in them, each with its path.
+const fields = (s: Schema, path: string): [string, string][] =>
+  s.elem ? fields(s.elem, path) : (s.fields ?? []).flatMap((f) => [[path + f.name, typeName(f.type)] as [string, string], ...fields(f.type, path + f.name + ".")]);
 
 // Details are where subscribers reach the publisher, and what records look like.
 function Details({ name }: { name: string }) {
@@ -135,8 +146,17 @@ function Details({ name }: { name: string }) {
       {t?.subtasks && <p>Published at <code>{t.subtasks.map((s) => `${s.host}:${s.port}`).join(", ")}</code></p>}
       {t?.schema !== undefined && (
         <>
-          <h3>Records</h3>
-          <pre tabIndex={0}>{JSON.stringify(t.schema, null, 2)}</pre>
+          <h3>Schema: {typeName(t.schema)}</h3>
+          <table>
+            <thead>
+              <tr><th>Field</th><th>Type</th></tr>
+            </thead>
+            <tbody>
+              {fields(t.schema, "").map(([path, type]) => (
+                <tr key={path}><td class="wrap">{path}</td><td class="wrap"><code>{type}</code></td></tr>
+              ))}
+            </tbody>
+          </table>
         </>
       )}
     </section>

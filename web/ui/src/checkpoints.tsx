@@ -1,0 +1,183 @@
+// The checkpoints of a job, and the drawer of one.
+import { useState } from "preact/hooks";
+import { usePoll, type Checkpoint, type Checkpoints, type Job, type Spread } from "./api";
+import { bytes, duration, time } from "./format";
+import { Chart, Drawer, Problem, Settings, State } from "./parts";
+
+const kind = (k: Checkpoint) => (k.is_savepoint ? "savepoint" : k.checkpoint_type === "UNALIGNED_CHECKPOINT" ? "unaligned checkpoint" : "aligned checkpoint");
+
+export function CheckpointsView({ job, chosen, pane }: { job: Job; chosen?: string; pane: string }) {
+  const seen = usePoll<Checkpoints>(`/jobs/${job.jid}/checkpoints`);
+  const settings = usePoll<Record<string, unknown>>(`/jobs/${job.jid}/checkpoints/config`, 10000).value;
+  const [most, show] = useState(20);
+  const c = seen.value;
+  if (!c) {
+    return <Problem of={seen.error} />;
+  }
+  const done = c.history.filter((k) => k.status === "COMPLETED").reverse();
+  const { failed, completed } = c.latest;
+  return (
+    <>
+      <div class="tiles">
+        <div class="tile"><span class="soft">Completed</span><b>{c.counts.completed}</b></div>
+        <div class="tile"><span class="soft">In progress</span><b>{c.counts.in_progress}</b></div>
+        <div class="tile"><span class="soft">Failed</span><b>{c.counts.failed}</b></div>
+        <div class="tile"><span class="soft">Restored</span><b>{c.counts.restored}</b></div>
+      </div>
+      {c.latest.restored && (
+        <p class="soft">
+          Restored from {c.latest.restored.is_savepoint ? "savepoint" : "checkpoint"} {c.latest.restored.id} at {time(c.latest.restored.restore_timestamp)}: <code>{c.latest.restored.external_path}</code>
+        </p>
+      )}
+      {completed?.external_path && (
+        <p class="soft wrap">
+          Latest completed checkpoint: <code>{completed.external_path}</code>
+        </p>
+      )}
+      {c.waits && <div class="notice">Checkpoints are blocked: {c.waits}</div>}
+      {failed && (
+        <div class={failed.id > (completed?.id ?? 0) ? "notice bad" : "notice"}>
+          Checkpoint {failed.id} failed at {time(failed.failure_timestamp ?? failed.trigger_timestamp)}: {failed.failure_message}
+        </div>
+      )}
+      {done.length > 1 && <Chart title="End to end duration" names={["duration"]} data={[done.map((k) => k.trigger_timestamp / 1000), done.map((k) => k.end_to_end_duration)]} format={duration} />}
+      <div class="scroll">
+        <table>
+          <thead>
+            <tr>
+              <th class="n">ID</th><th>Type</th><th>Status</th><th class="n">Acknowledged</th><th>Trigger time</th><th class="n">Duration</th><th class="n">Checkpointed size</th><th class="n">Full size</th>
+            </tr>
+          </thead>
+          <tbody>
+            {c.history.slice(0, most).map((k) => (
+              <tr key={k.id} aria-current={chosen === String(k.id) ? "true" : undefined}>
+                <td class="n"><a href={`#/jobs/${job.jid}/checkpoints/${k.id}`}>{k.id}</a></td>
+                <td class="one">{kind(k)}</td>
+                <td class="one">
+                  <State of={k.status} />
+                  {k.final === false && !k.discarded && <span class="soft" title={k.waits_for?.join("\n")}> not final</span>}
+                </td>
+                <td class="n">{k.num_acknowledged_subtasks} of {k.num_subtasks}</td>
+                <td class="one">{time(k.trigger_timestamp)}</td>
+                <td class="n">{duration(k.end_to_end_duration)}</td>
+                <td class="n">{bytes(k.checkpointed_size)}</td>
+                <td class="n">{bytes(k.state_size)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      {c.history.length > most && <p><button onClick={() => show(Infinity)}>Show all {c.history.length}</button></p>}
+      {done.length > 0 && <Summary of={c.summary} />}
+      {chosen && <CheckpointDrawer key={chosen} job={job} id={chosen} pane={pane} />}
+      {settings && (
+        <details>
+          <summary>Configuration</summary>
+          <Settings of={settings} />
+        </details>
+      )}
+    </>
+  );
+}
+
+const figures = [
+  ["end_to_end_duration", "End to end duration", duration],
+  ["checkpointed_size", "Checkpointed size", bytes],
+  ["state_size", "Full size", bytes],
+  ["processed_data", "Processed in-flight data", bytes],
+  ["persisted_data", "Persisted in-flight data", bytes],
+] as const;
+const columns = [["min", "Minimum"], ["avg", "Average"], ["p50", "Median"], ["p90", "p90"], ["p95", "p95"], ["p99", "p99"], ["p999", "p99.9"], ["max", "Maximum"]] as const;
+
+// Summary condenses all complete checkpoints.
+const Summary = ({ of }: { of: Checkpoints["summary"] }) => (
+  <details>
+    <summary>Summary</summary>
+    <div class="scroll" tabIndex={0}>
+      <table>
+        <thead>
+          <tr><td />{columns.map(([key, name]) => <th class="n" key={key}>{name}</th>)}</tr>
+        </thead>
+        <tbody>
+          {figures.map(([key, name, format]) => (
+            <tr key={key}><th scope="row">{name}</th>{columns.map(([c]) => <td class="n" key={c}>{figure(of[key][c], format)}</td>)}</tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  </details>
+);
+
+const figure = (n: Spread["min"], format: (n: number) => string) => (n === "NaN" ? "–" : format(n));
+
+interface CheckpointSubtask {
+  index: number;
+  status: string;
+  ack_timestamp?: number;
+  end_to_end_duration?: number;
+  state_size?: number;
+  checkpointed_size?: number;
+  checkpoint?: { sync: number; async: number };
+  alignment?: { buffered: number; processed: number; persisted: number; duration: number };
+  start_delay?: number;
+}
+
+const tabs = [["", "Subtasks"], ["details", "Details"]] as const;
+
+function CheckpointDrawer({ job, id, pane }: { job: Job; id: string; pane: string }) {
+  const seen = usePoll<Checkpoint>(`/jobs/${job.jid}/checkpoints/details/${id}`, 3000);
+  const k = seen.value;
+  const list = `#/jobs/${job.jid}/checkpoints`;
+  return (
+    <Drawer title={`${k?.is_savepoint ? "Savepoint" : "Checkpoint"} ${id}`} at={`${list}/${id}`} close={list} tabs={tabs} pane={pane}>
+      <Problem of={seen.error} />
+      {k?.failure_message && <div class="notice bad">{k.failure_message}</div>}
+      {k && pane === "" && job.vertices.map((v) => <CheckpointSubtasks key={v.id} job={job} id={id} vertex={v.id} name={v.name} />)}
+      {k && pane === "details" && (
+        <Settings
+          of={{
+            Type: kind(k), Status: k.status, Path: k.discarded ? "discarded" : k.external_path, "Trigger time": time(k.trigger_timestamp),
+            Acknowledged: `${k.num_acknowledged_subtasks} of ${k.num_subtasks}`, "Waits for": k.waits_for?.join(", "),
+            ...Object.fromEntries(figures.map(([key, name, format]) => [name, format(k[key])])),
+          }}
+        />
+      )}
+    </Drawer>
+  );
+}
+
+function CheckpointSubtasks({ job, id, vertex, name }: { job: Job; id: string; vertex: string; name: string }) {
+  const [open, show] = useState(job.vertices.length < 5);
+  const seen = usePoll<{ subtasks: CheckpointSubtask[] }>(open ? `/jobs/${job.jid}/checkpoints/details/${id}/subtasks/${vertex}` : null, 3000);
+  return (
+    <details open={open} onToggle={(e) => show(e.currentTarget.open)}>
+      <summary>{name}</summary>
+      <Problem of={seen.error} />
+      <div class="scroll" tabIndex={0}>
+        <table>
+          <thead>
+            <tr>
+              <th class="n">Subtask</th><th>Status</th><th class="n">Duration</th><th class="n">Start delay</th><th class="n">Alignment</th><th class="n">Sync</th><th class="n">Async</th><th class="n">Checkpointed size</th><th class="n">Full size</th><th>Acknowledged</th>
+            </tr>
+          </thead>
+          <tbody>
+            {(seen.value?.subtasks ?? []).map((s) => (
+              <tr key={s.index}>
+                <td class="n">{s.index}</td>
+                <td>{s.status}</td>
+                <td class="n">{duration(s.end_to_end_duration ?? -1)}</td>
+                <td class="n">{duration(s.start_delay ?? -1)}</td>
+                <td class="n">{duration(s.alignment?.duration ?? -1)}</td>
+                <td class="n">{duration(s.checkpoint?.sync ?? -1)}</td>
+                <td class="n">{duration(s.checkpoint?.async ?? -1)}</td>
+                <td class="n">{bytes(s.checkpointed_size ?? 0)}</td>
+                <td class="n">{bytes(s.state_size ?? 0)}</td>
+                <td class="one">{time(s.ack_timestamp ?? 0)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </details>
+  );
+}

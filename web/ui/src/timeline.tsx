@@ -1,0 +1,95 @@
+// When each subtask of a job was in which state.
+import { useRef } from "preact/hooks";
+import { usePoll, type Job } from "./api";
+import { duration, time } from "./format";
+import { useSeen } from "./parts";
+
+interface Times {
+  subtasks: { subtask: number; attempt: number; timestamps: Record<string, number> }[];
+}
+
+const line = 20; // pixels per subtask
+const ticks = [0, 0.25, 0.5, 0.75, 1];
+
+export function Timeline({ job }: { job: Job }) {
+  const begin = job["start-time"];
+  const end = job["end-time"] > 0 ? job["end-time"] : job.now;
+  return (
+    <div class="card">
+      <p class="legend">
+        <span><i class="fill-idle" />Scheduled, deploying or initializing</span>
+        <span><i style={{ background: "var(--good)" }} />Running</span>
+        <span><i style={{ background: "var(--bad)" }} />Failure</span>
+      </p>
+      {job.vertices.map((v) => (
+        <VertexTimes key={v.id} job={job} vertex={v.id} name={v.name} begin={begin} end={end} />
+      ))}
+    </div>
+  );
+}
+
+function VertexTimes({ job, vertex, name, begin, end }: { job: Job; vertex: string; name: string; begin: number; end: number }) {
+  const x = (t: number) => ((t - begin) / Math.max(end - begin, 1)) * 100; // percent
+  const label = (t: number) => (end - begin > 86_400_000 ? time(t) : time(t).slice(11) + (end - begin < 8000 ? "." + String(t % 1000).padStart(3, "0") : ""));
+  const at = useRef<HTMLElement>(null);
+  const times = usePoll<Times>(useSeen(at) ? `/jobs/${job.jid}/vertices/${vertex}/subtasktimes?attempts=all` : null, 3000).value;
+  const order = ["CREATED", "SCHEDULED", "DEPLOYING", "INITIALIZING", "RUNNING"];
+  const ends = ["FINISHED", "CANCELED", "FAILED"];
+  const all = times?.subtasks ?? [];
+  const subtasks = new Set(all.map((s) => s.subtask)).size;
+  const rows = Math.min(subtasks, 64);
+  return (
+    <section ref={at}>
+      <h2>{name}</h2>
+      {rows < subtasks && <p class="soft">{rows} of {subtasks} subtasks</p>}
+      <svg class="timeline" height={(rows + 1) * line + 4} role="img" aria-label={`Timeline of ${name}`}>
+        {ticks.map((share) => (
+          <g key={share}>
+            <line x1={share * 100 + "%"} x2={share * 100 + "%"} y1={0} y2={rows * line + 5} />
+            <text x={share * 100 + "%"} y={(rows + 1) * line} text-anchor={share === 0 ? "start" : share === 1 ? "end" : "middle"}>
+              {label(Math.round(begin + share * (end - begin)))}
+            </text>
+          </g>
+        ))}
+        {Array.from({ length: rows }, (_, i) => (
+          <text key={"row" + i} x={-8} y={i * line + 14} text-anchor="end">Subtask {i}</text>
+        ))}
+        {all.filter((s) => s.subtask < rows).map((s) => {
+          const steps = order.map((state) => [state, s.timestamps[state] ?? 0] as const).filter(([, t]) => t > 0);
+          const over = ends.map((state) => [state, s.timestamps[state] ?? 0] as const).find(([, t]) => t > 0);
+          const box = (state: string, from: number, width: number, words: string) => (
+            <rect key={[s.subtask, s.attempt, state].join()} class={state} x={x(from) + "%"} y={s.subtask * line + 2} width={width + "%"} height={line - 4}>
+              <title>{`subtask ${s.subtask}, attempt ${s.attempt}: ${words}`}</title>
+            </rect>
+          );
+          return [
+            ...steps.map(([state, from], k) => {
+              const to = steps[k + 1]?.[1] ?? over?.[1] ?? end;
+              return box(state, from, Math.max(x(to) - x(from), 0.1), `${state} for ${duration(to - from)}, since ${time(from)}`);
+            }),
+            over?.[0] === "FAILED" && box("FAILED", over[1], 0.4, `FAILED at ${time(over[1])}`),
+          ];
+        })}
+      </svg>
+      <details>
+        <summary>As a table</summary>
+        <div class="scroll" tabIndex={0}>
+          <table>
+            <thead>
+              <tr><th class="n">Subtask</th><th class="n">Attempt</th>{[...order, ...ends].map((state) => <th key={state}>{state}</th>)}</tr>
+            </thead>
+            <tbody>
+              {all.filter((s) => s.subtask < rows).map((s) => (
+                <tr key={[s.subtask, s.attempt].join()}>
+                  <td class="n">{s.subtask}</td>
+                  <td class="n">{s.attempt}</td>
+                  {[...order, ...ends].map((state) => <td class="one" key={state}>{time(s.timestamps[state] ?? 0)}</td>)}
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        </div>
+      </details>
+    </section>
+  );
+}

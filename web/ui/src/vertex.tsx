@@ -1,0 +1,170 @@
+// The drawers of a vertex and of an edge.
+import { useState } from "preact/hooks";
+import { usePoll, type Counts, type IO, type Job, type Mark, type Sample, type Subtask } from "./api";
+import { bytes, count, duration, percent, plain, time } from "./format";
+import { Flames, Records } from "./inspect";
+import { ended } from "./jobs";
+import { MetricCharts, Pressure, VertexAccumulators, Watermarks } from "./metrics";
+import { Chart, Drawer, LoadBar, LoadLegend, Problem, State, Tasks, useLoads, useSort } from "./parts";
+
+const tabs = [
+  ["", "Overview"],
+  ["subtasks", "Subtasks"],
+  ["watermarks", "Watermarks"],
+  ["backpressure", "Backpressure"],
+  ["records", "Records"],
+  ["flamegraph", "Flame graph"],
+  ["metrics", "Metrics"],
+  ["accumulators", "Accumulators"],
+] as const;
+
+export function VertexDrawer({ job, vertex, pane, mark }: { job: Job; vertex: string; pane: string; mark?: Mark }) {
+  const at = `/jobs/${job.jid}/vertices/${vertex}`;
+  const v = job.vertices.find((x) => x.id === vertex);
+  const node = job.plan.nodes.find((n) => n.id === vertex);
+  if (!v || !node) {
+    return <Problem of={new Error(`The job has no vertex ${vertex}.`)} />;
+  }
+  const shown = tabs.filter(([key]) => key !== "watermarks" || node.inputs?.length); // a source has no input watermark
+  return (
+    <Drawer title={v.name} at={"#" + at} close={`#/jobs/${job.jid}`} tabs={shown} pane={pane}>
+      {pane === "" && (
+        <>
+          <p>
+            <Tasks of={v.tasks} /> <span class="soft">parallelism {v.parallelism}, max parallelism {v.maxParallelism}</span>
+          </p>
+          <pre tabIndex={0}>{plain(node.description)}</pre>
+          {!ended(job.state) && <History at={at} />}
+        </>
+      )}
+      {pane === "subtasks" && <Subtasks at={at} />}
+      {pane === "watermarks" && <Watermarks job={job} mark={mark} at={at} />}
+      {pane === "backpressure" && <Pressure at={at} />}
+      {pane === "records" && <Records job={job} vertex={vertex} />}
+      {pane === "flamegraph" && <Flames at={at} subtasks={v.parallelism} />}
+      {pane === "metrics" && <MetricCharts at={at + "/subtasks/metrics"} />}
+      {pane === "accumulators" && <VertexAccumulators at={at} />}
+    </Drawer>
+  );
+}
+
+// History charts the samples that the JobManager has kept, so the charts are filled from the start.
+function History({ at }: { at: string }) {
+  const seen = usePoll<{ samples: Sample[] }>(at + "/history", 2500);
+  const samples = seen.value?.samples ?? [];
+  const series = (...keys: (keyof Sample)[]) => [samples.map((s) => s.timestamp / 1000), ...keys.map((key) => samples.map((s) => s[key]))];
+  return (
+    <>
+      <Problem of={seen.error} />
+      <Chart title="Records per second" names={["in", "out"]} data={series("records-in", "records-out")} format={count} />
+      <Chart title="Load (maximum of the subtasks)" names={["busy", "backpressured"]} colors={["--busy", "--back"]} data={series("busy", "backpressured")} format={percent} />
+      {samples.some((s) => s.lag !== null) && <Chart title="Watermark lag" names={["lag"]} data={series("lag")} format={duration} />}
+    </>
+  );
+}
+
+function Subtasks({ at }: { at: string }) {
+  const seen = usePoll<{ subtasks: Subtask[] }>(at);
+  const all = seen.value?.subtasks ?? [];
+  const name = (s: Subtask) => `${s.subtask}/${s.attempt}`;
+  const loads = useLoads(seen.at, all.filter((s) => s.status === "RUNNING").map((s) => ({ name: name(s), io: s.metrics })));
+  const of = (s: Subtask) => loads.get(name(s));
+  const { sorted, head } = useSort(all, {
+    Subtask: (s) => s.subtask, Status: (s) => s.status, Load: (s) => of(s)?.busy ?? -1, TaskManager: (s) => s.endpoint, Received: (s) => s.metrics["read-records"], Sent: (s) => s.metrics["write-records"],
+  });
+  const received = all.map((s) => s.metrics["read-records"]);
+  const mean = received.reduce((a, b) => a + b, 0) / Math.max(received.length, 1);
+  return (
+    <>
+      <Problem of={seen.error} />
+      {mean > 0 && received.length > 1 && (
+        <p class="soft">
+          Data skew: subtasks have received between {(Math.min(...received) / mean).toFixed(2)} and {(Math.max(...received) / mean).toFixed(2)} times the mean.
+        </p>
+      )}
+      <div class="scroll" tabIndex={0}>
+        <table>
+          <thead>
+            <tr>
+              {head("Subtask", "n")}
+              {head("Status")}
+              {head("Load")}
+              <th class="n">Attempt</th>
+              {head("TaskManager")}
+              {head("Received", "n")}
+              {head("Sent", "n")}
+              <th>Started</th>
+              <th class="n">Duration</th>
+            </tr>
+          </thead>
+          <tbody>
+            {sorted.map((s) => (
+              <tr key={s.subtask}>
+                <td class="n">{s.subtask}</td>
+                <td>
+                  <State of={s.status} />
+                </td>
+                <td>
+                  <LoadBar of={of(s)} />
+                </td>
+                <td class="n">{s.attempt}</td>
+                <td>{s["taskmanager-id"] && s["taskmanager-id"] !== "(unassigned)" ? <a href={"#/taskmanagers/" + encodeURIComponent(s["taskmanager-id"])}>{s.endpoint}</a> : s.endpoint}</td>
+                <td class="n">
+                  {count(s.metrics["read-records"])} · {bytes(s.metrics["read-bytes"])}
+                </td>
+                <td class="n">
+                  {count(s.metrics["write-records"])} · {bytes(s.metrics["write-bytes"])}
+                </td>
+                <td class="one">{time(s["start-time"])}</td>
+                <td class="n">{duration(s.duration)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      <LoadLegend />
+      <Machines at={at} />
+    </>
+  );
+}
+
+// Machines shows what the subtasks of a vertex do on each TaskManager together.
+function Machines({ at }: { at: string }) {
+  const [open, show] = useState(false);
+  const seen = usePoll<{ taskmanagers: { endpoint: string; "taskmanager-id": string; status: string; metrics: IO; "status-counts": Counts }[] }>(open ? at + "/taskmanagers" : null, 3000);
+  return (
+    <details onToggle={(e) => show(e.currentTarget.open)}>
+      <summary>By TaskManager</summary>
+      <Problem of={seen.error} />
+      <div class="scroll">
+        <table>
+          <thead>
+            <tr><th>TaskManager</th><th>Status</th><th>Subtasks</th><th class="n">Received</th><th class="n">Sent</th></tr>
+          </thead>
+          <tbody>
+            {(seen.value?.taskmanagers ?? []).map((t) => (
+              <tr key={t["taskmanager-id"]}>
+                <td><a href={"#/taskmanagers/" + encodeURIComponent(t["taskmanager-id"])}>{t.endpoint}</a></td>
+                <td><State of={t.status} /></td>
+                <td><Tasks of={t["status-counts"]} /></td>
+                <td class="n">{count(t.metrics["read-records"])} · {bytes(t.metrics["read-bytes"])}</td>
+                <td class="n">{count(t.metrics["write-records"])} · {bytes(t.metrics["write-bytes"])}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </details>
+  );
+}
+
+// EdgeDrawer shows what passes from one vertex to another; edge is their ids with a colon between them.
+export function EdgeDrawer({ job, edge }: { job: Job; edge: string }) {
+  const [from = "", to = ""] = edge.split(":");
+  const name = (id: string) => job.vertices.find((v) => v.id === id)?.name ?? id;
+  return (
+    <Drawer title={`From ${name(from)} to ${name(to)}`} close={`#/jobs/${job.jid}`}>
+      <Records job={job} vertex={from} to={to} />
+    </Drawer>
+  );
+}
