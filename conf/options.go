@@ -70,7 +70,7 @@ var (
 	ClientHeartbeatTimeout          = Option[time.Duration]{Key: "client.heartbeat.timeout", Type: duration(time.Millisecond), Default: 3 * time.Minute, Doc: "Time without heartbeats before its job is canceled"}
 
 	// Restart strategies.
-	RestartStrategyType                                       = Option[string]{Key: "restart-strategy.type", Type: restartType(), Default: "exponential-delay", Doc: "Restart strategy", Older: []string{"restart-strategy"}}
+	RestartStrategyType                                       = Option[string]{Key: "restart-strategy.type", Type: restartType(), Default: "exponential-delay", Doc: "Restart strategy. If unset, a job without checkpoints fails at an error in user code or data", Older: []string{"restart-strategy"}}
 	RestartStrategyFixedDelayAttempts                         = Option[int]{Key: "restart-strategy.fixed-delay.attempts", Type: integer(0, infinite), Default: 1, Doc: "Restarts before the job fails"}
 	RestartStrategyFixedDelayDelay                            = Option[time.Duration]{Key: "restart-strategy.fixed-delay.delay", Type: duration(0), Default: time.Second, Doc: "Delay between restarts"}
 	RestartStrategyFailureRateMaxFailuresPerInterval          = Option[int]{Key: "restart-strategy.failure-rate.max-failures-per-interval", Type: integer(0, infinite), Default: 1, Doc: "Failures allowed per interval"}
@@ -271,6 +271,7 @@ func sections() []section {
 			ExecutionCheckpointingIncremental, ExecutionCheckpointingUnaligned, ExecutionCheckpointingAlignedTimeout,
 			ExecutionCheckpointingAfterTasksFinish, ExecutionCheckpointingInlineThreshold, ExecutionCheckpointingLocalBackup,
 			ExecutionStateRecoveryPath, ExecutionStateRecoveryIgnoreUnclaimed, ExecutionStateRecoveryAtOnce, ExecutionStateRecoveryClaimMode, ExecutionStateRecoveryFromLocal,
+			ExecutionStateRecoveryResume,
 		}},
 		{"Remote storage", []definition{
 			S3Endpoint, S3Region, S3PathStyleAccess, S3AccessKey, S3SecretKey, EnvHadoopConfDir,

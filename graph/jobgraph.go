@@ -41,6 +41,19 @@ type Program struct {
 	// Settings are the configuration keys that the client gave for this job (-p, -D): a worker needs the same ones
 	// to build the same graph.
 	Settings map[string]string `json:"settings,omitempty"`
+	// Env are the environment variables that the client forwards, and Files its side files by name. Both may be
+	// secret: they must not appear in logs, REST answers or archives.
+	Env   map[string][]byte `json:"env,omitempty"`
+	Files map[string][]byte `json:"files,omitempty"`
+	// Captures let a worker detect that it created operators in another order than the client.
+	Captures []Capture `json:"captures,omitempty"`
+}
+
+// Capture is the fingerprint of a value that differs between the functions of operators with one call site.
+type Capture struct {
+	Position string `json:"position"`
+	Set      string `json:"set"`   // digest of the values in any order
+	Order    string `json:"order"` // digest of the values in the order of the operators
 }
 
 // JobConfig is what the program or the client set for the whole job.

@@ -21,6 +21,7 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/keygroups"
 )
 
 // maxJars bounds how many programs are kept (SEC-08).
@@ -325,6 +326,9 @@ func (s *Server) compile(ctx context.Context, q *query) (*graph.JobGraph, jar, e
 	if run.Parallelism > 0 {
 		settings[conf.ParallelismDefault.Key] = fmt.Sprint(run.Parallelism)
 	}
+	if run.SavepointPath != "" { // the program takes the max parallelism from it
+		settings[conf.ExecutionStateRecoveryPath.Key] = run.SavepointPath
+	}
 	open := func(ctx context.Context) (*os.File, func(), error) { return s.jars.open(ctx, j) }
 	g, err := s.plans.run(ctx, program{open: open, name: j.name, args: run.Args, settings: settings})
 	if err != nil {
@@ -339,6 +343,9 @@ func (s *Server) compile(ctx context.Context, q *query) (*graph.JobGraph, jar, e
 	maps.DeleteFunc(settings, func(k, _ string) bool {
 		return strings.HasPrefix(k, "execution.state-recovery.") || strings.HasPrefix(k, "execution.savepoint")
 	})
+	if inherited, ok := g.Program.Settings[keygroups.Setting]; ok {
+		settings[keygroups.Setting] = inherited
+	}
 	g.Program = graph.Program{Blob: j.key, Name: j.name, Args: run.Args, Settings: settings}
 	return g, j, s.checkGraph(g)
 }

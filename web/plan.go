@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -66,6 +67,7 @@ type program struct {
 	name     string
 	args     []string
 	settings map[string]string
+	environ  []string // forwarded by the client
 }
 
 // run runs a program until it has written its graph.
@@ -131,10 +133,10 @@ func (p *planner) child(ctx context.Context, prog program, file *os.File, settin
 	cmd := exec.CommandContext(ctx, executable(file), prog.args...)
 	cmd.Args[0] = prog.name
 	cmd.Dir = "/"
-	cmd.Env = []string{
+	cmd.Env = slices.Concat(prog.environ, []string{
 		"FLINKGO_ROLE=plan", "FLINKGO_SETTINGS=" + settings,
 		fmt.Sprintf("GOMEMLIMIT=%d", planGoMemory), "GOMAXPROCS=1", "GOTRACEBACK=single",
-	}
+	})
 	cmd.ExtraFiles = []*os.File{w, file} // planFD, programFD
 	out := &tail{most: keptOutput}
 	cmd.Stdout, cmd.Stderr = out, out

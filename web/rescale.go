@@ -14,6 +14,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/rescale"
+	"github.com/flink-go/flink-go/internal/shipped"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/scheduler"
 )
@@ -139,7 +140,16 @@ func (s *Server) changeRequirements(ctx context.Context, q *query) (any, error) 
 func (s *Server) planner(ctx context.Context, p graph.Program) rescale.Planner {
 	open := func(context.Context) (*os.File, func(), error) { return s.executableBlob(p.Blob) }
 	return func(settings map[string]string) (*graph.JobGraph, error) {
-		return s.plans.run(ctx, program{open: open, name: p.Name, args: p.Args, settings: settings})
+		dir, err := os.MkdirTemp(s.tmp, "")
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = os.RemoveAll(dir) }() // s.tmp is removed with the server in any case
+		environ, err := shipped.Environ(&p, dir)
+		if err != nil {
+			return nil, err
+		}
+		return s.plans.run(ctx, program{open: open, name: p.Name, args: p.Args, settings: settings, environ: environ})
 	}
 }
 

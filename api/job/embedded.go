@@ -16,8 +16,10 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/accumulators"
 	"github.com/flink-go/flink-go/internal/drops"
+	"github.com/flink-go/flink-go/internal/resume"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/cluster"
 	"github.com/flink-go/flink-go/runtime/worker"
 )
@@ -30,7 +32,7 @@ const closeTimeout = 10 * time.Second
 
 // runEmbedded runs the job in a cluster of this process. The end of ctx, or an interrupt, cancels it. A port for REST
 // among the job's own settings asks for the dashboard; one in a file or variable is that of session clusters.
-func runEmbedded(ctx context.Context, c *graph.Compiled, r role) (*Result, error) {
+func runEmbedded(ctx context.Context, c *graph.Compiled, r *role, registry *storage.Registry) (*Result, error) {
 	cf := r.conf
 	for _, w := range append(cf.Warnings(), c.Job.Warnings...) {
 		_, _ = fmt.Fprintln(os.Stderr, "warning:", w)
@@ -44,7 +46,12 @@ func runEmbedded(ctx context.Context, c *graph.Compiled, r role) (*Result, error
 	}
 	log := embeddedLog(cf, c.Job)
 	resources := r.options.resources()
-	defer func() { _ = resources.Storage.Close() }() // nothing is written any more
+	resources.Storage = registry
+	if r.resume != nil {
+		if err := beginResume(ctx, r.resume, c.Job); err != nil {
+			return nil, &InvocationError{err}
+		}
+	}
 	e, err := cluster.StartEmbedded(cf, c, resources, log)
 	if err != nil {
 		return nil, &InvocationError{err}
@@ -67,19 +74,29 @@ func runEmbedded(ctx context.Context, c *graph.Compiled, r role) (*Result, error
 	if _, err := e.Dispatcher().SubmitJob(ctx, &pb.SubmitJobRequest{JobGraph: raw}); err != nil {
 		return nil, &InvocationError{err}
 	}
-	return embeddedResult(ctx, e.Dispatcher(), c.Job.ID)
+	return embeddedResult(ctx, e.Dispatcher(), c.Job.ID, r.resume)
 }
 
-// embeddedResult waits for the end of the job, and cancels it when ctx ends or the user interrupts.
-func embeddedResult(ctx context.Context, d rpc.DispatcherGateway, id core.JobID) (*Result, error) {
+// embeddedResult waits for the end of the job, and ends it when ctx ends or the user interrupts. run may be nil.
+func embeddedResult(ctx context.Context, d rpc.DispatcherGateway, id core.JobID, run *resume.Run) (*Result, error) {
 	interrupted, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	running, ended := context.WithCancel(context.WithoutCancel(ctx))
+	defer ended()
 	defer context.AfterFunc(interrupted, func() {
 		stop() // the next signal ends the process
-		_, _ = d.CancelJob(context.WithoutCancel(ctx), &pb.CancelJobRequest{JobId: id.Bytes()})
+		if run != nil {
+			err := run.Stop(running, d)
+			if err == nil || running.Err() != nil {
+				return
+			}
+			_, _ = fmt.Fprintf(os.Stderr, "warning: no savepoint; the latest checkpoint is kept instead: %v\n", err)
+		}
+		_, _ = d.CancelJob(running, &pb.CancelJobRequest{JobId: id.Bytes()})
 	})()
+	request := &pb.RequestJobResultRequest{JobId: id.Bytes(), WaitMillis: embeddedWait.Milliseconds()}
 	for {
-		r, err := d.RequestJobResult(context.WithoutCancel(ctx), &pb.RequestJobResultRequest{JobId: id.Bytes(), WaitMillis: embeddedWait.Milliseconds()})
+		r, err := d.RequestJobResult(running, request)
 		if err != nil {
 			return nil, &ExecutionError{JobID: id, Status: core.JobSuspended, Err: err}
 		}
@@ -87,7 +104,10 @@ func embeddedResult(ctx context.Context, d rpc.DispatcherGateway, id core.JobID)
 			continue
 		}
 		result, err := resultOf(id, r)
-		if err != nil && ctx.Err() == nil && interrupted.Err() != nil {
+		switch {
+		case run != nil:
+			return endResume(running, run, interrupted.Err() != nil, result, err)
+		case err != nil && ctx.Err() == nil && interrupted.Err() != nil:
 			return nil, errInterrupted
 		}
 		return result, err

@@ -37,7 +37,7 @@ func (e *ExecutionError) Unwrap() error { return e.Err }
 
 // Exit codes of a program and of the flink-go command.
 const (
-	ExitOK          = 0   // the job finished
+	ExitOK          = 0   // the job finished, or was stopped to be resumed
 	ExitFailure     = 1   // the job failed or was canceled, or could not be submitted
 	ExitUsage       = 2   // the command line is wrong
 	ExitInterrupted = 130 // the user interrupted
@@ -46,7 +46,7 @@ const (
 // ExitCode returns the exit code for what Execute returned.
 func ExitCode(err error) int {
 	switch {
-	case err == nil:
+	case err == nil, errors.Is(err, ErrStopped):
 		return ExitOK
 	case errors.Is(err, errInterrupted):
 		return ExitInterrupted

@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/api/stream"
-	"github.com/flink-go/flink-go/core"
-	"github.com/flink-go/flink-go/graph"
 )
 
 // Main runs the program that build describes and ends the process with the job's exit code. It is all of main for
@@ -19,7 +17,8 @@ import (
 //	func main() { job.Main("word-count", build) }
 //
 // build must be deterministic: it runs in the client and again in each worker, and all of them must arrive at the
-// same graph. Its faults are reported together, as sentences, on stderr.
+// same graph. Workers see only the environment variables that flink-go run --env forwards; use ReadFile for side
+// files. All validation errors are reported together on stderr.
 func Main(name string, build func(env *stream.Env), options ...Option) {
 	_, err := Execute(context.Background(), name, build, options...)
 	if err != nil {
@@ -36,7 +35,8 @@ func Main(name string, build func(env *stream.Env), options ...Option) {
 //
 // While a job runs Execute takes SIGINT and SIGTERM. In an embedded cluster the first cancels the job and the second
 // ends the process. A client that is attached to a cluster asks whether to cancel the job if it can, else leaves it
-// running, and ends. The end of ctx cancels an embedded job, and leaves a submitted one running.
+// running, and ends. The end of ctx cancels an embedded job, and leaves a submitted one running. With
+// execution.state-recovery.resume an embedded job stops with a savepoint instead, and the error is ErrStopped.
 //
 // The error is an *InvocationError if the job did not start, and an *ExecutionError if it failed or was canceled.
 func Execute(ctx context.Context, name string, build func(env *stream.Env), options ...Option) (*Result, error) {
@@ -47,33 +47,14 @@ func Execute(ctx context.Context, name string, build func(env *stream.Env), opti
 	if err := r.begin(); err != nil {
 		return nil, &InvocationError{err}
 	}
-	compiled, err := compile(name, r.settings, build)
-	if err != nil {
-		return nil, r.refuse(err)
-	}
-	if r.job != (core.JobID{}) {
-		compiled.Job.ID = r.job
-	}
-	compiled.Job.Restore = r.restore
 	r.options = newOptions(options)
-	return r.execute(ctx, compiled)
-}
-
-// compile runs the pre-flight phase: build, translation, checks.
-func compile(name string, settings map[string]string, build func(env *stream.Env)) (*graph.Compiled, error) {
-	env := stream.NewEnv(name, settings)
+	env := stream.NewEnv(name, r.settings)
 	build(env)
 	sg, err := env.StreamGraph()
 	if err != nil {
-		return nil, err
+		return nil, r.refuse(err)
 	}
-	compiled, err := graph.Translate(sg)
-	if err != nil {
-		return nil, err
-	}
-	compiled.Job.ID = core.NewJobID()
-	compiled.Job.Program.Settings = settings
-	return compiled, nil
+	return r.execute(ctx, sg)
 }
 
 // report prints err as sentences: one line per fault, then the stack of the user code that failed.

@@ -36,6 +36,8 @@ func TestMain(m *testing.M) {
 		goleak.VerifyTestMain(leaktest.Patient(m))
 	case "count":
 		job.Main("count", count)
+	case "service":
+		job.Main("service", service)
 	case "faults":
 		job.Main("faults", faults)
 	case "twice":

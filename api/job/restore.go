@@ -6,42 +6,72 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"time"
 
+	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/keygroups"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
 
-// checkRestore refuses a job that cannot go on from where it is to start, before anything is started or sent. What the
-// client does not reach is for the JobManager to judge.
-func (r role) checkRestore(ctx context.Context, job *graph.JobGraph) error {
-	if job.Restore.Path == "" {
-		return nil
+const (
+	// planRestoreTimeout bounds reading the savepoint in role plan, which may run without a network.
+	planRestoreTimeout = 10 * time.Second
+	// restorePatience is how long a detached client waits for the JobManager to accept a savepoint.
+	restorePatience = 2 * time.Minute
+)
+
+// restored adapts a job to the snapshot that it restores from, and refuses it before anything starts if the two do not
+// fit. A snapshot that the client cannot reach is left to the JobManager.
+func (r *role) restored(
+	ctx context.Context, registry *storage.Registry, sg *graph.StreamGraph, c *graph.Compiled,
+) (*graph.Compiled, error) {
+	if r.restore.Path == "" {
+		return c, nil
 	}
-	registry := r.options.resources().Storage
-	defer func() { _ = registry.Close() }() // it was only read
-	meta, err := checkpoint.Read(ctx, registry, job.Restore.Path)
+	planning := r.name == "plan" // whoever asked for the plan checks it
+	if planning {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, planRestoreTimeout)
+		defer cancel()
+	}
+	meta, err := checkpoint.Read(ctx, registry, r.restore.Path)
 	switch {
 	case err == nil:
-	case errors.Is(err, errNotLinked), core.KindOf(err) == core.NotFound && !r.sameMachine():
-		return nil
+	case planning, errors.Is(err, errNotLinked), core.KindOf(err) == core.NotFound && !r.sameMachine():
+		return c, nil
 	default:
-		return fmt.Errorf("start from %s: %w", job.Restore.Path, err)
+		return nil, fmt.Errorf("start from %s: %w", r.restore.Path, err)
 	}
-	if err := checkpoint.Match(meta.CheckpointMetadata, job, job.Restore.AllowNonRestored); err != nil {
+	inherited, err := keygroups.Inherit(meta.CheckpointMetadata, c)
+	if err != nil {
+		return nil, core.E("start from", core.Invalid, meta.URL, err)
+	}
+	if inherited != "" {
+		r.settings[keygroups.Setting] = inherited
+		if c, err = r.translate(sg); err != nil {
+			return nil, err
+		}
+	}
+	if planning {
+		return c, nil
+	}
+	if err := checkpoint.Match(meta.CheckpointMetadata, c.Job, r.restore.AllowNonRestored); err != nil {
 		if e, ok := errors.AsType[*core.Error](err); ok && e.Err != nil {
 			err = e.Err // there is no job yet
 		}
-		return core.E("start from", core.Invalid, meta.URL, err)
+		return nil, core.E("start from", core.Invalid, meta.URL, err)
 	}
 	if err := meta.CheckFiles(ctx); core.KindOf(err) == core.Invalid {
-		return fmt.Errorf("start from %s: %w", meta.URL, err)
+		return nil, fmt.Errorf("start from %s: %w", meta.URL, err)
 	}
-	return nil
+	return c, nil
 }
 
 // sameMachine tells whether the cluster is on this machine, so that it has no other files.
-func (r role) sameMachine() bool {
+func (r *role) sameMachine() bool {
 	if r.rest == "" {
 		return true
 	}
@@ -51,4 +81,26 @@ func (r role) sameMachine() bool {
 	}
 	ip := net.ParseIP(u.Hostname())
 	return u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
+}
+
+// awaitRestore waits until the JobManager has read the snapshot of a submitted job, so that a detached client reports
+// one that is missing or does not fit. A job leaves CREATED then, even if it still waits for slots.
+func awaitRestore(ctx context.Context, client *rest.Client, job *graph.JobGraph) error {
+	ctx, cancel := context.WithTimeout(ctx, restorePatience)
+	defer cancel()
+	status, err := client.WaitUntil(ctx, job.ID, func(s core.JobStatus) bool {
+		return s != core.JobInitializing && s != core.JobCreated
+	})
+	if err != nil {
+		return &ExecutionError{JobID: job.ID, Status: core.JobSuspended, Err: fmt.Errorf(
+			"it was submitted, but the JobManager has not confirmed the restore from %s: %w", job.Restore.Path, err)}
+	}
+	if status != core.JobFailing && status != core.JobFailed {
+		return nil
+	}
+	result, err := client.Result(ctx, job.ID)
+	if err != nil {
+		return &ExecutionError{JobID: job.ID, Status: core.JobFailed, Err: err}
+	}
+	return failureOf(job.ID, result)
 }

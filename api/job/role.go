@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,9 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/captures"
+	"github.com/flink-go/flink-go/internal/keygroups"
+	"github.com/flink-go/flink-go/internal/resume"
 	"github.com/flink-go/flink-go/runtime/worker"
 )
 
@@ -26,6 +30,9 @@ const (
 
 	// EnvExecuteFD is a file descriptor that Execute writes to, so that flink-go can tell a program that is no job.
 	EnvExecuteFD = "FLINKGO_EXECUTE_FD"
+
+	envForward = "FLINKGO_FORWARD_ENV" // submit: names of the variables that workers get, separated by commas
+	envBinary  = "FLINKGO_BINARY"      // submit: this program built for the cluster; unset: this binary
 )
 
 // role is what this process is to its job.
@@ -39,6 +46,7 @@ type role struct {
 	restore  graph.Restore
 	options  options
 	conf     *conf.Config // in force for an embedded cluster
+	resume   *resume.Run  // nil unless an embedded job resumes from its checkpoint directory
 }
 
 func roleFromEnvironment() (role, error) {
@@ -81,7 +89,7 @@ var began atomic.Bool
 var errTwice = errors.New("this program calls Execute a second time, but a submitted program is one job: put both parts into one graph, or make two programs")
 
 // begin refuses a second job of a submitted program (B-05).
-func (r role) begin() error {
+func (r *role) begin() error {
 	if began.Swap(true) {
 		if r.name != "" {
 			return core.E("execute", core.Invalid, "", errTwice)
@@ -97,25 +105,65 @@ func (r role) begin() error {
 	return nil
 }
 
-func (r role) execute(ctx context.Context, c *graph.Compiled) (*Result, error) {
+func (r *role) execute(ctx context.Context, sg *graph.StreamGraph) (*Result, error) {
+	if r.name == "worker" {
+		c, err := r.translate(sg)
+		if err != nil {
+			return nil, r.refuse(err)
+		}
+		fingerprint(sg, c.Job)
+		os.Exit(runWorker(c, r.options)) //nolint:contextcheck // the TaskManager ends a worker, not its program
+	}
+	registry := r.options.resources().Storage
+	defer func() { _ = registry.Close() }() // nothing is written any more
+	if resumes := conf.ExecutionStateRecoveryResume.Get(r.conf); resumes && r.name == "" {
+		if err := r.openResume(ctx, registry, sg); err != nil {
+			return nil, r.refuse(err)
+		}
+		defer r.resume.Close()
+	} else if resumes && r.name == "submit" {
+		_, _ = fmt.Fprintf(os.Stderr, "warning: %s has no effect on a cluster: restore with flink-go run -s\n",
+			conf.ExecutionStateRecoveryResume.Key)
+	}
+	c, err := r.translate(sg)
+	if err == nil {
+		c, err = r.restored(ctx, registry, sg, c)
+	}
+	if err != nil {
+		return nil, r.refuse(err)
+	}
 	switch r.name {
 	case "plan":
 		os.Exit(writePlan(c.Job))
-	case "worker":
-		os.Exit(runWorker(c, r.options)) //nolint:contextcheck // the TaskManager ends a worker, not its program
-	}
-	if err := r.checkRestore(ctx, c.Job); err != nil {
-		return nil, &InvocationError{err}
-	}
-	if r.name == "submit" {
+	case "submit":
+		fingerprint(sg, c.Job)
 		return submit(ctx, c.Job, r)
 	}
-	return runEmbedded(ctx, c, r)
+	defer sideFiles.forget()
+	return runEmbedded(ctx, c, r, registry)
+}
+
+// translate makes the job of this process from what the program built.
+func (r *role) translate(sg *graph.StreamGraph) (*graph.Compiled, error) {
+	c, err := keygroups.Translate(sg, r.settings[keygroups.Setting])
+	if err != nil {
+		return nil, err
+	}
+	c.Job.ID, c.Job.Restore, c.Job.Program.Settings = cmp.Or(r.job, core.NewJobID()), r.restore, r.settings
+	return c, nil
+}
+
+// fingerprint records in job what its operators captured, which client and workers must agree on.
+func fingerprint(sg *graph.StreamGraph, job *graph.JobGraph) {
+	var err error
+	if job.Program.Captures, err = captures.Fingerprint(sg); err != nil {
+		job.Warnings = append(job.Warnings, err.Error())
+	}
 }
 
 // refuse is the end of a program whose graph has faults. Where Execute does not return it does not return now: a
 // program that ignores errors would go on as something that it is not.
-func (r role) refuse(err error) error {
+func (r *role) refuse(err error) error {
 	switch r.name {
 	case "plan":
 		report(os.Stderr, err)

@@ -15,7 +15,7 @@ func TestOnlyTheFirstJobTellsOfExecute(t *testing.T) {
 	defer r.Close()
 	t.Setenv(EnvExecuteFD, strconv.Itoa(int(w.Fd())))
 	began.Store(true)
-	if err := (role{}).begin(); err != nil {
+	if err := (&role{}).begin(); err != nil {
 		t.Error(err)
 	}
 	if err := w.Close(); err != nil {

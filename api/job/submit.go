@@ -2,6 +2,7 @@ package job
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,12 +29,26 @@ const attachPatience = 2 * time.Minute
 // perJobPatience is the same for a cluster of the job's own: nobody starts its JobManager again.
 const perJobPatience = 2 * time.Second
 
+// forwarded are the environment variables that workers get. They are read before main runs, which may change them.
+var forwarded = forwardedEnv()
+
+func forwardedEnv() map[string][]byte {
+	env := map[string][]byte{}
+	for name := range strings.SplitSeq(os.Getenv(envForward), ",") {
+		if value, ok := os.LookupEnv(name); ok {
+			env[name] = []byte(value)
+		}
+	}
+	return env
+}
+
 // submit brings the job and this very binary to a JobManager, and follows the job unless that is not wanted (S-222).
-func submit(ctx context.Context, g *graph.JobGraph, r role) (*Result, error) {
+func submit(ctx context.Context, g *graph.JobGraph, r *role) (*Result, error) {
 	binary, err := os.Executable()
 	if err != nil {
 		return nil, &InvocationError{fmt.Errorf("find the own binary: %w", err)}
 	}
+	binary = cmp.Or(os.Getenv(envBinary), binary)
 	token, err := cluster.ClientToken(r.conf)
 	if err != nil {
 		return nil, &InvocationError{err}
@@ -49,7 +64,7 @@ func submit(ctx context.Context, g *graph.JobGraph, r role) (*Result, error) {
 		return nil, &InvocationError{err}
 	}
 	defer client.Close()
-	g.Program.Args = os.Args[1:]
+	g.Program.Args, g.Program.Env, g.Program.Files = os.Args[1:], forwarded, sideFiles.all()
 	if dir, err := os.Getwd(); err == nil { // without it relative paths do not work there either
 		g.Program.Dir = dir
 	}
@@ -64,6 +79,11 @@ func submit(ctx context.Context, g *graph.JobGraph, r role) (*Result, error) {
 	}
 	_, _ = fmt.Fprintf(os.Stdout, "Job has been submitted with JobID %s\n", g.ID)
 	if r.detached {
+		if g.Restore.Path != "" {
+			if err := awaitRestore(ctx, client, g); err != nil {
+				return nil, err
+			}
+		}
 		return &Result{JobID: g.ID, Status: core.JobInitializing, Detached: true}, nil
 	}
 	a := attachment{rest: r.rest, options: options, client: client, job: g.ID, perJob: r.perJob,
@@ -177,15 +197,19 @@ func (a *attachment) finish(r rest.Result) (*Result, error) {
 		_, _ = fmt.Fprint(a.out, summary(r))
 		return &Result{JobID: a.job, Status: r.Status, Runtime: r.Runtime, Accumulators: r.Accumulators, Drops: dropped}, nil
 	case core.JobFailed:
-		failed := &ExecutionError{JobID: a.job, Status: r.Status}
-		if r.Failure != nil {
-			message, stack, _ := strings.Cut(r.Failure.StackTrace, "\n")
-			failed.Err, failed.Stack = errors.New(message), stack
-		}
-		return nil, failed
+		return nil, failureOf(a.job, r)
 	default:
 		return nil, &ExecutionError{JobID: a.job, Status: r.Status}
 	}
+}
+
+func failureOf(id core.JobID, r rest.Result) error {
+	failed := &ExecutionError{JobID: id, Status: r.Status}
+	if r.Failure != nil {
+		message, stack, _ := strings.Cut(r.Failure.StackTrace, "\n")
+		failed.Err, failed.Stack = errors.New(message), stack
+	}
+	return failed
 }
 
 // summary is Flink's text about a job that finished.

@@ -106,7 +106,13 @@ func (a *archive) summaries() [][]byte {
 
 // newResult encodes the final picture of a job.
 func newResult(dg digest, program core.BlobKey, final *scheduler.ArchivedJob) (*pb.RegisteredResult, error) {
-	job, err := json.Marshal(final)
+	stored := *final
+	if final.Graph != nil { // forwarded variables and side files may be secret, and are not needed any more
+		g := *final.Graph
+		g.Program.Env, g.Program.Files = nil, nil
+		stored.Graph = &g
+	}
+	job, err := json.Marshal(&stored)
 	if err != nil {
 		return nil, core.E("archive job", core.Internal, final.ID.String(), err)
 	}

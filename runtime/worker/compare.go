@@ -8,12 +8,16 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/captures"
 )
 
 // CompareGraphs returns nil when the graph that a program built here is the one that was submitted. Otherwise the
 // program did not do the same again, and the error names the first difference (B-39).
 func CompareGraphs(submitted, own *graph.JobGraph) error {
 	if submitted.Version == own.Version && submitted.Hash == own.Hash {
+		if err := captures.Compare(submitted.Program.Captures, own.Program.Captures); err != nil {
+			return core.E("build the job graph in the worker", core.Invalid, submitted.ID.String(), err)
+		}
 		return nil
 	}
 	what, was, is := firstDifference(submitted, own)

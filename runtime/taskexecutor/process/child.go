@@ -19,6 +19,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/shipped"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/taskexecutor"
 	"github.com/flink-go/flink-go/runtime/worker"
@@ -320,7 +321,11 @@ func (c *child) environment(job *graph.JobGraph, dir string) ([]string, error) {
 			env = append(env, name+"="+v)
 		}
 	}
-	env = append(env,
+	forwarded, err := shipped.Environ(&job.Program, dir)
+	if err != nil {
+		return nil, err
+	}
+	env = append(append(env, forwarded...),
 		"FLINKGO_ROLE=worker",
 		"FLINKGO_SETTINGS="+string(settings),
 		"TMPDIR="+dir,

@@ -61,6 +61,9 @@ func main() {
 		}
 		return
 	}
+	if preflight, ok := preflights[fault]; ok {
+		job.Main(fault, preflight)
+	}
 	name := "faulty " + fault
 	switch fault {
 	case "name-empty": // B-38

@@ -1,0 +1,71 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/resume"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
+)
+
+// ErrStopped is returned by Execute when a signal or the end of its context stopped a job that resumes at the next
+// start (execution.state-recovery.resume). Its exit code is ExitOK.
+var ErrStopped = errors.New("the job was stopped and resumes at the next start")
+
+// openResume prepares an embedded job to resume from its checkpoint directory. A snapshot there is newer than a
+// configured savepoint, which therefore applies only to the first start.
+func (r *role) openResume(ctx context.Context, registry *storage.Registry, sg *graph.StreamGraph) error {
+	settings := &sg.Config.Checkpointing
+	if settings.Interval <= 0 || settings.Directory == "" {
+		return fmt.Errorf("%s needs periodic checkpoints in a durable directory: set %s and %s",
+			conf.ExecutionStateRecoveryResume.Key, conf.ExecutionCheckpointingInterval.Key,
+			conf.ExecutionCheckpointingDir.Key)
+	}
+	run, err := resume.Open(ctx, registry, settings.Directory, sg.Name)
+	if err != nil {
+		return fmt.Errorf("resume job %q: %w", sg.Name, err)
+	}
+	settings.Retention = string(checkpoint.RetainOnCancellation)
+	r.resume, r.job = run, run.Job
+	if run.From.URL != "" {
+		r.restore = run.Restore(conf.ExecutionStateRecoveryIgnoreUnclaimed.Get(r.conf))
+	}
+	return nil
+}
+
+// beginResume reports where the job starts. It is called once the restore is known to fit the program.
+func beginResume(ctx context.Context, run *resume.Run, job *graph.JobGraph) error {
+	if job.Restore.Path == "" {
+		_, _ = fmt.Fprintf(os.Stderr, "Starting without state: there is no checkpoint in %s.\n", run.Dir)
+		return nil
+	}
+	_, _ = fmt.Fprintf(os.Stderr, "Resuming from %s.\n", job.Restore.Path)
+	if len(job.Reads()) > 0 {
+		return nil // a publisher's rollback may invalidate the latest checkpoint
+	}
+	return run.Prune(ctx, max(job.Config.Checkpointing.Retained, 1))
+}
+
+// endResume turns the outcome of a job that resumes into the outcome of Execute.
+func endResume(ctx context.Context, run *resume.Run, interrupted bool, result *Result, err error) (*Result, error) {
+	if ended, ok := errors.AsType[*ExecutionError](err); ok && ended.Status == core.JobCanceled && interrupted {
+		return nil, ErrStopped
+	}
+	if err != nil {
+		return nil, err
+	}
+	switch stopped, err := run.End(ctx); {
+	case err != nil:
+		return nil, &ExecutionError{JobID: run.Job, Status: core.JobFinished,
+			Err: fmt.Errorf("delete outdated checkpoints in %s: %w", run.Dir, err)}
+	case stopped:
+		return nil, ErrStopped
+	}
+	return result, nil
+}

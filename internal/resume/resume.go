@@ -1,0 +1,163 @@
+// Package resume lets an embedded job continue where its previous process ended.
+//
+// The job's ID derives from its name, so every run uses the same directory below the checkpoint directory. A run
+// restores from the newest snapshot there, and stops with a savepoint into it. One goroutine owns a Run, except that
+// Stop may be called from another one before End.
+package resume
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/rpc"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
+)
+
+const (
+	lockName  = "_lock"
+	ownerName = "_owner" // by which a JobMaster marks the directory as in use
+
+	// stopTimeout stays below the 90 s after which systemd kills a service.
+	stopTimeout = time.Minute
+	stopPoll    = 10 * time.Millisecond
+)
+
+// Run is one process's use of a job's directory.
+type Run struct {
+	Job  core.JobID
+	Dir  string   // URL
+	From Snapshot // zero: there is nothing to resume from
+
+	storage *storage.Registry
+	lock    *os.File // nil on remote storage, where only the JobMaster's mark excludes other instances
+}
+
+// Open finds the snapshot that the named job resumes from. It fails if another process runs the job.
+func Open(ctx context.Context, r *storage.Registry, checkpointDir, name string) (*Run, error) {
+	root, err := r.Clean(checkpointDir)
+	if err != nil {
+		return nil, err
+	}
+	run := &Run{storage: r}
+	sum := sha256.Sum256([]byte(name))
+	copy(run.Job[:], sum[:])
+	run.Dir = checkpoint.Below(root, run.Job.String())
+	if u, err := url.Parse(run.Dir); err == nil && u.Scheme == "file" {
+		if run.lock, err = lock(u.Path); err != nil {
+			return nil, err
+		}
+	}
+	if run.From, err = Latest(ctx, r, run.Dir); err != nil {
+		run.Close()
+		return nil, err
+	}
+	return run, nil
+}
+
+// lock takes a lock on dir that ends with the process.
+func lock(dir string) (*os.File, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	f, err := os.OpenFile(filepath.Join(dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		err = core.E("", core.Conflict, "", fmt.Errorf("another instance is already running with the checkpoint "+
+			"directory %s: stop it, or use another directory or job name", dir))
+	} else if err == nil {
+		// The mark of a killed process names a process ID that may be in use again, after a reboot or in a container.
+		if err = os.Remove(filepath.Join(dir, ownerName)); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
+	}
+	if err != nil {
+		_ = f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+// Close releases the directory.
+func (r *Run) Close() {
+	if r.lock != nil {
+		_ = r.lock.Close() // nothing was written
+	}
+}
+
+// Restore returns how the job restores from From. It claims a checkpoint, which keeps later ones incremental. It does
+// not claim a savepoint: later checkpoints would share the files in its folder.
+func (r *Run) Restore(allowNonRestored bool) graph.Restore {
+	return graph.Restore{Path: r.From.URL, AllowNonRestored: allowNonRestored, Claim: !r.From.Savepoint}
+}
+
+// Prune deletes what killed runs have left behind, apart from the newest keep snapshots.
+func (r *Run) Prune(ctx context.Context, keep int) error {
+	if r.lock == nil {
+		return nil // another instance may be running
+	}
+	return prune(ctx, r.storage, r.Dir, keep)
+}
+
+// Stop stops the job with a savepoint. After an error the job may still be running.
+func (r *Run) Stop(ctx context.Context, d rpc.DispatcherGateway) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, stopTimeout, fmt.Errorf("it took longer than %v", stopTimeout))
+	defer cancel()
+	trigger := core.NewJobID().String()
+	_, err := d.TriggerCheckpoint(ctx, &pb.TriggerCheckpointRequest{
+		JobId: r.Job.Bytes(), TriggerId: trigger, Kind: string(checkpoint.Stop), Directory: r.Dir, Format: "native",
+	})
+	if err != nil {
+		return err
+	}
+	poll := time.NewTicker(stopPoll)
+	defer poll.Stop()
+	for {
+		o, err := d.RequestCheckpointOperation(ctx,
+			&pb.RequestCheckpointOperationRequest{JobId: r.Job.Bytes(), TriggerId: trigger})
+		switch {
+		case err != nil:
+			return err
+		case o.GetFailure() != nil:
+			return errors.New(o.GetFailure().GetMessage())
+		case o.GetDone():
+			return nil
+		}
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// End cleans up after a job in state FINISHED. If it finished by stopping, only that savepoint remains. If it reached
+// the end of its input, nothing remains, so the next run starts without state.
+func (r *Run) End(ctx context.Context) (stopped bool, err error) {
+	latest, err := Latest(ctx, r.storage, r.Dir)
+	if err != nil {
+		return false, err
+	}
+	keep := 0
+	if stopped = latest.Savepoint && latest != r.From; stopped {
+		keep = 1
+	}
+	if err := prune(ctx, r.storage, r.Dir, keep); err != nil {
+		return stopped, err
+	}
+	return stopped, remove(ctx, r.storage, checkpoint.Below(r.Dir, storage.SharedDir))
+}

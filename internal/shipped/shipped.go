@@ -1,0 +1,54 @@
+// Package shipped hands the environment variables and side files that a client forwarded with its job to the other
+// processes that run the program: workers, and the child that plans it again for a rescale.
+package shipped
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/flink-go/flink-go/graph"
+)
+
+// filesVariable names the JSON file that holds the side files.
+const filesVariable = "FLINKGO_FILES"
+
+// Environ returns the environment entries for a process that runs p, and stores p's side files in dir, which only that
+// process may use. The caller appends its own entries, so that a client cannot override them.
+func Environ(p *graph.Program, dir string) ([]string, error) {
+	var environ []string
+	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
+		environ = append(environ, name+"="+string(p.Env[name]))
+	}
+	if len(p.Files) == 0 {
+		return environ, nil
+	}
+	path := filepath.Join(dir, "side-files.json")
+	content, err := json.Marshal(p.Files)
+	if err == nil {
+		err = os.WriteFile(path, content, 0o600)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("store the side files of the job: %w", err)
+	}
+	return append(environ, filesVariable+"="+path), nil
+}
+
+// Files returns the side files that were handed to this process, or nil if there are none.
+func Files() (files map[string][]byte, err error) {
+	path := os.Getenv(filesVariable)
+	if path == "" {
+		return nil, nil
+	}
+	content, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(content, &files)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("load the side files of the job: %w", err)
+	}
+	return files, nil
+}
