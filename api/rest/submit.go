@@ -45,6 +45,12 @@ func HashFile(path string) (core.BlobKey, int64, error) {
 	return key, n, err
 }
 
+// Platform returns the GOOS/GOARCH that programs for this cluster must be built for.
+func (c *Client) Platform(ctx context.Context) (string, error) {
+	e, err := get[Environment](ctx, c, "get platform", "", "/jobmanager/environment", nil)
+	return e.JVM.Arch, err
+}
+
 // HasBlob tells whether the JobManager has a program of this content.
 func (c *Client) HasBlob(ctx context.Context, key core.BlobKey) (bool, error) {
 	_, err := get[BlobInfo](ctx, c, "look for program", key.String(), "/blobs/"+key.String(), nil)

@@ -27,13 +27,13 @@ func newCheck(a *app) *cobra.Command {
 		verify bool
 	)
 	c := &cobra.Command{
-		Use:     "check [options] <program> --from <savepoint | job id> [arguments of the program]",
-		Short:   "Say what of a savepoint, or of a running job, a program would take",
+		Use:     "check [options] <program> --from <savepoint | job id> [program arguments]",
+		Short:   "Check whether a program can restore the state of a savepoint or a running job",
 		Example: "  flink-go check ./wordcount --from /save/savepoint-5b0c1a-0123456789ab",
-		Long: `Compares the state in a savepoint, or in the last checkpoint of a job, with that of a program, which is not run: which states are
-kept, migrated to another type, refused, or, with -n, dropped because the program no longer has them. All state files of a savepoint
-are read and compared with their checksums, which takes as long as a restore; --verify=false leaves that out. The exit code is 0 if the
-program would go on from there, 1 if not, and 3 if only its start can tell.`,
+		Long: `Reports whether each state is kept, migrated, refused or, with -n, dropped. No job is started. All state files of
+a savepoint are verified, which takes as long as a restore; --verify=false skips that.
+
+The exit code is 0 if the program can restore the state, 1 if it cannot, and 3 if only starting it can tell.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.check(c.Context(), f, from, args, asJSON, verify)
 		},
@@ -41,9 +41,10 @@ program would go on from there, 1 if not, and 3 if only its start can tell.`,
 	fl := c.Flags()
 	fl.SetInterspersed(false)
 	fl.StringVar(&from, "from", "", "path of a savepoint or checkpoint, or the id of a job")
-	fl.BoolVarP(&f.allowNonRestored, "allowNonRestoredState", "n", false, "state that the program no longer has may be dropped")
+	fl.BoolVarP(&f.allowNonRestored, "allowNonRestoredState", "n", false, 
+		"allow dropping state that the program no longer has")
 	fl.BoolVar(&asJSON, "json", false, "print JSON")
-	fl.BoolVar(&verify, "verify", true, "read all state files of a savepoint and compare them with their checksums")
+	fl.BoolVar(&verify, "verify", true, "verify the checksums of all state files of a savepoint")
 	f.addShaping(c)
 	return c
 }
@@ -83,6 +84,7 @@ func (a *app) check(ctx context.Context, f runFlags, from string, args []string,
 	if _, err := core.ParseJobID(from); err == nil {
 		verify = false // the job replaces these files all the time: what the program begins with is written when the job stops
 	}
+	f.savepoint = path // as in a restore, the program takes the max parallelism from it
 	job, err := a.plan(ctx, f, args)
 	if err != nil {
 		return err
@@ -143,16 +145,16 @@ func (a *app) check(ctx context.Context, f runFlags, from string, args []string,
 	}
 	switch {
 	case refused != nil:
-		return fmt.Errorf("the program cannot go on from %s:\n%w", meta.URL, refused)
+		return fmt.Errorf("the program cannot restore from %s:\n%w", meta.URL, refused)
 	case unsure:
-		_, _ = fmt.Fprintf(a.err, "Whether the program can go on from %s is seen when it starts, because of what is unchecked: if not, the job fails then, and loses nothing.\n",
-			printable(meta.URL))
+		_, _ = fmt.Fprintf(a.err, "Some state in %s can only be checked when the job starts. "+
+			"If it does not fit, the job fails and nothing is lost.\n", printable(meta.URL))
 		return codeError(exitUnsure)
 	case asJSON:
 	case verify:
-		a.say("The program can go on from %s.", printable(meta.URL))
+		a.say("The program can restore from %s.", printable(meta.URL))
 	default:
-		a.say("The program can go on from %s. Its state files were not read.", printable(meta.URL))
+		a.say("The program can restore from %s. Its state files were not read.", printable(meta.URL))
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ import (
 func newCluster(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "cluster",
-		Short:   "Start, stop and look at a session cluster on this machine",
+		Short:   "Manage a session cluster on this machine",
 		Example: "  flink-go cluster start --taskmanagers 2 --slots 4",
 		Args:    unknownVerb,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -42,7 +42,7 @@ func newClusterStart(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "start",
 		Short:   "Start a JobManager and TaskManagers in the background",
-		Example: "  flink-go cluster start --taskmanagers 2 --slots 4\n  flink-go cluster start --jobmanagers 3     # which stand in for each other",
+		Example: "  flink-go cluster start --taskmanagers 2 --slots 4\n  flink-go cluster start --jobmanagers 3     # with high availability",
 		Args:    noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			switch {
@@ -59,7 +59,7 @@ func newClusterStart(a *app) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.IntVar(&jobManagers, "jobmanagers", 1, "number of JobManagers; with 3, one may die at any time, with 5, two")
+	f.IntVar(&jobManagers, "jobmanagers", 1, "number of JobManagers; 3 tolerate the failure of one, 5 of two")
 	f.IntVar(&taskManagers, "taskmanagers", 1, "number of TaskManagers")
 	f.IntVar(&slots, "slots", 0, "slots per TaskManager (default: taskmanager.numberOfTaskSlots)")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
@@ -215,92 +215,11 @@ func printCluster(w io.Writer, s clusterState) {
 	}
 }
 
-func newClusterStop(a *app) *cobra.Command {
-	var asJSON bool
-	c := &cobra.Command{
-		Use:     "stop",
-		Short:   "End the cluster that was started on this machine, with all its jobs",
-		Example: "  flink-go cluster stop",
-		Args:    noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := a.config()
-			if err != nil {
-				return err
-			}
-			ending := a.endForGood(cmd.Context(), c)
-			l, err := cluster.StopLocal(c)
-			if err != nil && core.KindOf(err) != core.NotFound {
-				return err
-			}
-			gone := err != nil && ending == nil // else it may have ended meanwhile, as it was told to
-			if l == nil {
-				l = ending
-			}
-			if l != nil {
-				if err := l.Forget(); err != nil {
-					return err
-				}
-			}
-			switch {
-			case asJSON:
-				return printJSON(a.out, map[string]bool{"stopped": !gone})
-			case gone && l == nil:
-				_, err = fmt.Fprintln(a.out, "No cluster to stop on this machine.")
-			case gone:
-				_, err = fmt.Fprintln(a.out, "The cluster had ended already; its files are removed.")
-			default:
-				_, err = fmt.Fprintf(a.out, "Stopped %s and %s.\n", counted(len(l.TaskManagers), "TaskManager"), jobManagersText(l))
-			}
-			if err == nil && !asJSON && l != nil && l.Kept != "" {
-				_, err = fmt.Fprintf(a.out, "Checkpoints of its jobs are kept in %s.\n", l.Kept)
-			}
-			return err
-		},
-	}
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return c
-}
-
-func jobManagersText(l *cluster.Local) string {
-	if len(l.JobManagers) == 1 {
-		return fmt.Sprintf("the JobManager (pid %d)", l.JobManagers[0].PID)
-	}
-	return fmt.Sprintf("%d JobManagers", len(l.JobManagers))
-}
-
-// endForGood has the JobManager drop the jobs of a cluster whose directory outlives it, so that the next one does not find them. What
-// does not answer is ended all the same. It returns the cluster if that is ending by it.
-func (a *app) endForGood(ctx context.Context, c *conf.Config) *cluster.Local {
-	l, err := cluster.FindLocal(c)
-	if err != nil || l.WorkDir != "" && conf.RaftDir.Get(c) == "" || l.JobManagersRun() == 0 {
-		return nil
-	}
-	client, err := a.connect(c, l.REST())
-	if err != nil {
-		return nil
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, endPatience)
-	defer cancel()
-	removed := !slices.ContainsFunc(l.JobManagers, func(j cluster.LocalJobManager) bool { return len(j.Dirs) == 0 })
-	err = client.ShutDownCluster(ctx)
-	if err != nil && !removed {
-		_, _ = fmt.Fprintf(a.err, "warning: the jobs of the cluster are kept in %s: %v\n", c.WorkingDir(), err)
-	}
-	if err != nil {
-		return nil
-	}
-	return l
-}
-
-// endPatience is how long a JobManager has to drop its jobs before it is ended with them.
-const endPatience = 10 * time.Second
-
 func newClusterStatus(a *app) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:     "status",
-		Short:   "Print what runs; exit code 1 when nothing does",
+		Short:   "Print the processes and slots of the local cluster; exit with 1 if it is not running",
 		Example: "  flink-go cluster status --json",
 		Args:    noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -26,8 +26,8 @@ func newInfo(a *app) *cobra.Command {
 	var f runFlags
 	var asJSON bool
 	c := &cobra.Command{
-		Use:     "info [options] <package folder | file.go | binary> [arguments of the program]",
-		Short:   "Print the plan of a program without running it",
+		Use:     "info [options] <package directory | file.go | binary> [program arguments]",
+		Short:   "Print the execution plan of a job without running it",
 		Example: "  flink-go info -p 4 ./examples/wordcount --input book.txt",
 		RunE: func(c *cobra.Command, args []string) error {
 			g, err := a.plan(c.Context(), f, args)
@@ -44,7 +44,7 @@ func newInfo(a *app) *cobra.Command {
 		},
 	}
 	c.Flags().SetInterspersed(false)
-	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, in the shape that Flink prints")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON in Flink's format")
 	f.addShaping(c)
 	return c
 }
@@ -61,16 +61,20 @@ func (a *app) plan(ctx context.Context, f runFlags, args []string) (*graph.JobGr
 	if len(args) == 0 {
 		return nil, usage("A program should be specified: a package folder, a .go file or a binary.")
 	}
-	p, err := findProgram(ctx, args[0], f.pick, a.err)
+	p, err := findProgram(args[0], f.pick)
 	if err != nil {
 		return nil, err
 	}
 	defer p.cleanup()
-	environ, err := a.programEnviron(settings)
+	environ, err := a.programEnviron(settings, f.env)
 	if err != nil {
 		return nil, err
 	}
-	raw, err := runPlan(ctx, p.path, args[1:], append(environ, "FLINKGO_ROLE=plan"), a.err)
+	binary, err := p.build(ctx, thisMachine, a.err)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := runPlan(ctx, binary, args[1:], append(environ, "FLINKGO_ROLE=plan"), a.err)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +99,7 @@ func runPlan(ctx context.Context, path string, args, environ []string, errOut io
 	err = cmd.Start()
 	_ = w.Close() // the program has its own
 	if err != nil {
-		return nil, fmt.Errorf("the program %s does not start: %w", path, err)
+		return nil, startError(path, err)
 	}
 	// A child of the program may hold the pipe open after its end; the deadline bounds that too.
 	stop := context.AfterFunc(ctx, func() { _ = r.SetReadDeadline(time.Now()) })

@@ -81,7 +81,7 @@ func exitCode(ctx context.Context, err error, errOut io.Writer) int {
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:               "flink-go",
-		Short:             "Runs stream-processing programs, and the clusters that they run on",
+		Short:             "Run stream processing jobs and manage their clusters",
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		Args:              unknownVerb,
@@ -95,14 +95,15 @@ func newRoot(a *app) *cobra.Command {
 	root.SetOut(a.out)
 	root.SetErr(a.err)
 	f := root.PersistentFlags()
-	f.StringVarP(&a.jobmanager, "jobmanager", "m", "", "JobManager to talk to: host:port or http://host:port of its REST address, or several with commas between")
-	f.StringArrayVarP(&a.defines, "define", "D", nil, "configuration `key=value`, repeatable; wins over environment and file")
-	f.StringVar(&a.configDir, "configDir", "", "folder with config.yaml or flink-conf.yaml (default: $FLINK_CONF_DIR)")
+	f.StringVarP(&a.jobmanager, "jobmanager", "m", "", "REST address of the JobManager: host:port or a URL; separate several by commas")
+	f.StringArrayVarP(&a.defines, "define", "D", nil, "configuration `key=value`, repeatable; overrides the environment and the file")
+	f.StringVar(&a.configDir, "configDir", "", "directory with config.yaml or flink-conf.yaml (default: $FLINK_CONF_DIR)")
 	root.SetFlagErrorFunc(flagError)
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.Version = versionText()
 	root.Flags().BoolP("version", "v", false, "print the version")
 	root.AddCommand(
+		newInit(a),
 		newRun(a), newInfo(a), newList(a), newCancel(a), newStop(a), newSavepoint(a), newCheckpoint(a), newRescale(a), newCheck(a), newTop(a),
 		newExplain(a), newState(a), newTap(a), newTopics(a),
 		newCluster(a), newRegistry(a), newCerts(a), newDashboard(a), newConfig(a), newLogs(a), newVersion(a), newJobManager(a), newTaskManager(a),

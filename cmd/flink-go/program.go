@@ -1,30 +1,29 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
+	"go/build"
 	"go/parser"
 	"go/token"
-	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 )
 
-// program is a binary to run, and how to get rid of it if it was built for this run.
+// program is a job as the user names it: a binary, or a package or file to build.
 type program struct {
-	path    string
-	cleanup func()
+	binary      string // absolute; "" for source
+	dir, target string // the directory that go build runs in, and its argument
+	temporary   []string
 }
 
-// findProgram returns the binary of a program that is given as a package directory, a .go file or a binary; a
-// program in source is built. pick chooses a package within a directory (-c).
-func findProgram(ctx context.Context, path, pick string, errOut io.Writer) (program, error) {
+// findProgram checks a program that is given as a package directory, a .go file or a binary. pick chooses a package
+// within a directory (-c).
+func findProgram(path, pick string) (program, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return program{}, usage("The program does not exist: %s", path)
@@ -40,18 +39,18 @@ func findProgram(ctx context.Context, path, pick string, errOut io.Writer) (prog
 		if err := checkMain(dir); err != nil {
 			return program{}, err
 		}
-		return build(ctx, dir, ".", errOut)
+		return program{dir: dir, target: "."}, nil
 	case pick != "":
 		return program{}, usage("-c picks a package within a directory, but %s is a file", path)
 	case strings.HasSuffix(path, ".go"):
-		return build(ctx, filepath.Dir(path), filepath.Base(path), errOut)
+		return program{dir: filepath.Dir(path), target: filepath.Base(path)}, nil
 	case info.Size() == 0:
 		return program{}, usage("The program %s is empty", path)
 	case !info.Mode().IsRegular() || info.Mode()&0o111 == 0:
 		return program{}, usage("The program %s is neither a package directory, nor a .go file, nor an executable binary", path)
 	}
 	abs, err := filepath.Abs(path)
-	return program{abs, func() {}}, err
+	return program{binary: abs}, err
 }
 
 // checkMain refuses a directory that holds no program, and lists the programs below it (B-03).
@@ -78,12 +77,16 @@ func checkMain(dir string) error {
 	}
 }
 
-// packageName reads the package clause of the first Go file in dir that is no test; "" when there is none.
+// packageName returns the package of the Go files in dir that match the build constraints, or "" if there are none.
+// If constraints exclude all files, a main package is left to go build, which also knows the tags in GOFLAGS.
 func packageName(dir string) (string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return "", err
 	}
+	here := build.Default
+	here.GOOS, here.GOARCH = runtime.GOOS, runtime.GOARCH
+	excluded := ""
 	for _, e := range entries {
 		if e.IsDir() || !strings.HasSuffix(e.Name(), ".go") || strings.HasSuffix(e.Name(), "_test.go") {
 			continue
@@ -92,9 +95,14 @@ func packageName(dir string) (string, error) {
 		if err != nil {
 			continue // the compiler says it better
 		}
-		return f.Name.Name, nil
+		if matches, _ := here.MatchFile(dir, e.Name()); matches {
+			return f.Name.Name, nil
+		}
+		if f.Name.Name == "main" {
+			excluded = "main"
+		}
 	}
-	return "", nil
+	return excluded, nil
 }
 
 // mainsBelow lists the programs in the folders below dir, some of them if there are many.
@@ -120,35 +128,4 @@ func mainsBelow(dir string) []string {
 	})
 	slices.Sort(mains)
 	return mains
-}
-
-// build compiles the program at target, seen from dir, into a static binary in a folder of its own. What the
-// compiler has to say goes to errOut as it is (B-04).
-func build(ctx context.Context, dir, target string, errOut io.Writer) (program, error) {
-	tmp, err := os.MkdirTemp("", "flink-go-build-")
-	if err != nil {
-		return program{}, fmt.Errorf("make a folder for the binary: %w", err)
-	}
-	remove := func() { _ = os.RemoveAll(tmp) }
-	abs, err := filepath.Abs(filepath.Join(dir, target))
-	if err != nil {
-		remove()
-		return program{}, err
-	}
-	out := filepath.Join(tmp, strings.TrimSuffix(filepath.Base(abs), ".go"))
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags=-s -w", "-o", out, target)
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &said, &said
-	err = cmd.Run()
-	if err == nil {
-		return program{out, remove}, nil
-	}
-	remove()
-	if errors.Is(err, exec.ErrNotFound) {
-		return program{}, errors.New("the program is given as source, but there is no go command in PATH to build it with")
-	}
-	_, _ = errOut.Write(said.Bytes())
-	return program{}, fmt.Errorf("the program at %s does not build: %w", filepath.Join(dir, target), err)
 }

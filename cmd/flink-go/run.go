@@ -31,6 +31,7 @@ type runFlags struct {
 	parallelism string
 	pick        string
 	target      string
+	env         []string // --env
 
 	savepoint        string // -s
 	allowNonRestored bool   // -n
@@ -40,20 +41,21 @@ type runFlags struct {
 func newRun(a *app) *cobra.Command {
 	var f runFlags
 	c := &cobra.Command{
-		Use:     "run [options] <package folder | file.go | binary> [arguments of the program]",
-		Short:   "Build a program if need be, and run it",
-		Example: "  flink-go run -d -p 4 ./examples/wordcount --input book.txt\n  flink-go run -s /save/savepoint-5b0c1a-0123456789ab ./wordcount",
-		Long: `Runs a program: a package folder, a .go file or a binary. What follows it are its own arguments.
+		Use:   "run [options] <package directory | file.go | binary> [program arguments]",
+		Short: "Run a job, building it first if it is given as source",
+		Example: "  flink-go run -d -p 4 --env API_TOKEN . --input clicks/\n" +
+			"  flink-go run -s /save/savepoint-5b0c1a-0123456789ab ./clicks",
+		Long: `-t selects the deployment mode: remote (a session cluster, the default), per-job (a cluster that ends with the
+job) or local (embedded in the program's process). Source is built for the cluster's platform.
 
-Where it runs is chosen by -t: remote (a session cluster, the default), per-job (a cluster of its own, gone when the
-job ends) or local (in the program's own process).`,
+Workers see only the environment variables named with --env.`,
 		RunE: func(c *cobra.Command, args []string) error { return a.run(c.Context(), f, args) },
 	}
 	fl := c.Flags()
 	fl.SetInterspersed(false) // what follows the program is the program's
 	fl.BoolVarP(&f.detached, "detached", "d", false, "return when the job is submitted")
-	fl.BoolVar(&f.tied, "shutdownOnAttachedExit", false, "end the job when this command ends (also -sae)")
-	fl.StringVarP(&f.target, "target", "t", "", "remote, per-job or local")
+	fl.BoolVar(&f.tied, "shutdownOnAttachedExit", false, "cancel the job when this command exits (also -sae)")
+	fl.StringVarP(&f.target, "target", "t", "", "deployment mode: remote, per-job or local")
 	f.addRestore(fl)
 	f.addShaping(c)
 	a.tells(c)
@@ -61,15 +63,17 @@ job ends) or local (in the program's own process).`,
 }
 
 func (f *runFlags) addShaping(c *cobra.Command) {
-	c.Flags().StringVarP(&f.parallelism, "parallelism", "p", "", "parallelism of operators that set none")
-	c.Flags().StringVarP(&f.pick, "class", "c", "", "package to run, within the folder")
+	c.Flags().StringVarP(&f.parallelism, "parallelism", "p", "", "default parallelism of operators")
+	c.Flags().StringArrayVar(&f.env, "env", nil, "forward the environment variable `NAME[=value]` to workers; repeatable")
+	c.Flags().StringVarP(&f.pick, "class", "c", "", "package to run, relative to the directory")
 }
 
 // addRestore adds the flags that say where a job starts from.
 func (f *runFlags) addRestore(fl *pflag.FlagSet) {
-	fl.StringVarP(&f.savepoint, "fromSavepoint", "s", "", "start from the savepoint or checkpoint at this `path`")
+	fl.StringVarP(&f.savepoint, "fromSavepoint", "s", "", "restore from the savepoint or checkpoint at this `path`")
 	fl.BoolVarP(&f.allowNonRestored, "allowNonRestoredState", "n", false, "drop state of operators that the program no longer has")
-	fl.StringVar(&f.claimMode, "claimMode", "", "no_claim (default) leaves the savepoint alone; claim makes it the job's own, which removes it when it is not needed")
+	fl.StringVar(&f.claimMode, "claimMode", "",
+		"no_claim (default) never deletes the savepoint; claim lets the job delete it once it is subsumed")
 	fl.StringVar(&f.claimMode, "restoreMode", "", "older name of --claimMode")
 	_ = fl.MarkHidden("restoreMode") // it exists
 	fl.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
@@ -121,31 +125,34 @@ func (a *app) run(ctx context.Context, f runFlags, args []string) error {
 	if len(args) == 0 {
 		return usage("A program should be specified: a package folder, a .go file or a binary.")
 	}
-	p, err := findProgram(ctx, args[0], f.pick, a.err)
+	p, err := findProgram(args[0], f.pick)
 	if err != nil {
 		return err
 	}
 	defer p.cleanup()
-	environ, err := a.programEnviron(settings)
+	environ, err := a.programEnviron(settings, f.env)
 	if err != nil {
 		return err
 	}
-	ch := child{path: p.path, args: args[1:], app: a, environ: environ}
-	switch target {
-	case "local":
-		if f.detached {
-			return usage("-d does not go with -t local: there is nothing to detach from")
-		}
-		if a.outcomes != nil {
-			return usage("--json does not go with -t local: what the program prints is all there is")
-		}
-		return ch.run()
-	case "per-job":
-		return a.runPerJob(ctx, c, ch, f.detached)
-	default:
-		ch.submitTo(a.address(c), f.detached)
+	ch := child{args: args[1:], app: a, environ: environ}
+	switch {
+	case target == "remote":
+		return a.runRemote(ctx, c, &p, ch, f.detached)
+	case target == "local" && f.detached:
+		return usage("-d does not go with -t local: there is nothing to detach from")
+	case target == "local" && a.outcomes != nil:
+		return usage("--json does not go with -t local: what the program prints is all there is")
+	}
+	if ch.path, err = p.build(ctx, thisMachine, a.err); err != nil {
+		return err
+	}
+	if target == "local" {
 		return ch.run()
 	}
+	if err := checkEnv(ctx, ch.path, ch.environ, c, nil); err != nil {
+		return err
+	}
+	return a.runPerJob(ctx, c, ch, f.detached)
 }
 
 // settings are the -D and -p of the command line, as key=value.
@@ -191,8 +198,8 @@ func targetOf(f runFlags, a *app, c *conf.Config) (string, error) {
 	}
 }
 
-// programEnviron is the environment of a program that gets settings.
-func (a *app) programEnviron(settings []string) ([]string, error) {
+// programEnviron is the environment of a program with these settings and --env flags.
+func (a *app) programEnviron(settings, forward []string) ([]string, error) {
 	m := map[string]string{}
 	for _, s := range settings {
 		k, v, _ := strings.Cut(s, "=")
@@ -203,14 +210,18 @@ func (a *app) programEnviron(settings []string) ([]string, error) {
 		return nil, err
 	}
 	environ := slices.DeleteFunc(slices.Clone(a.environ), func(e string) bool {
-		return strings.HasPrefix(e, "FLINKGO_ROLE=") || strings.HasPrefix(e, "FLINKGO_REST=") || strings.HasPrefix(e, "FLINKGO_DETACHED=") || strings.HasPrefix(e, "FLINKGO_PER_JOB=") ||
-			strings.HasPrefix(e, "FLINKGO_JOB_ID=")
+		name, _, _ := strings.Cut(e, "=")
+		return slices.Contains([]string{"FLINKGO_ROLE", "FLINKGO_REST", "FLINKGO_DETACHED", "FLINKGO_PER_JOB",
+			"FLINKGO_JOB_ID", "FLINKGO_BINARY", "FLINKGO_FILES", envForward}, name)
 	})
 	environ = append(environ, "FLINKGO_SETTINGS="+string(b))
 	if a.configDir != "" {
 		environ = append(environ, conf.EnvConfDir+"="+a.configDir)
 	}
-	return environ, nil
+	if len(forward) == 0 {
+		return environ, nil
+	}
+	return forwardEnv(environ, forward)
 }
 
 // runPerJob runs the program with a cluster of its own.
@@ -296,7 +307,7 @@ func (ch *child) run() error {
 	err = cmd.Start()
 	_ = executes.Close() // the program has its own
 	if err != nil {
-		return fmt.Errorf("the program %s does not start: %w", ch.path, err)
+		return startError(ch.path, err)
 	}
 	ended := make(chan error, 1)        // one value: the goroutine never waits
 	go func() { ended <- cmd.Wait() }() // ends with the program
@@ -316,6 +327,14 @@ func (ch *child) run() error {
 			return ch.app.outcome(outcome{Job: ch.job, REST: ch.rest})
 		}
 	}
+}
+
+func startError(path string, err error) error {
+	if errors.Is(err, syscall.ENOEXEC) {
+		err = fmt.Errorf("%w: it must run on %s to build its graph; give its source, and flink-go builds it for the "+
+			"cluster too", err, thisMachine.name)
+	}
+	return fmt.Errorf("the program %s does not start: %w", path, err)
 }
 
 // onTerminal tells whether an interrupt of the keyboard reaches the programs that this process starts.

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
 func newVersion(a *app) *cobra.Command {
@@ -34,20 +36,18 @@ func versionText() string {
 	return fmt.Sprintf("Version: %s, Commit ID: %s, %s %s/%s", version, commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-// versionOf is what the Go toolchain wrote into the binary.
-func versionOf() (version, commit string) {
-	version, commit = "unknown", "unknown"
+// commit is set by the linker in release archives.
+var commit = "unknown"
+
+func versionOf() (string, string) {
 	if info, ok := debug.ReadBuildInfo(); ok {
-		if v := info.Main.Version; v != "" {
-			version = v
-		}
 		for _, s := range info.Settings {
 			if s.Key == "vcs.revision" {
-				commit = s.Value[:min(7, len(s.Value))]
+				return cluster.Version(), s.Value[:min(7, len(s.Value))]
 			}
 		}
 	}
-	return version, commit
+	return cluster.Version(), commit
 }
 
 // noArgs refuses arguments.

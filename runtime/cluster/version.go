@@ -1,20 +1,33 @@
 package cluster
 
-import "runtime/debug"
+import (
+	"regexp"
+	"runtime/debug"
+	"strings"
+)
 
-// Version is that of flink-go in this binary, as the Go toolchain wrote it.
+// development is the version of builds between releases. tools/dist.sh reads it.
+const development = "0.2.0-dev"
+
+// release is set by the linker in release archives.
+var release string
+
+// Version is the version of flink-go in this binary, such as 0.2.0.
 func Version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return ""
+	if release != "" {
+		return release
 	}
-	if info.Main.Path == "github.com/flink-go/flink-go" {
-		return info.Main.Version
-	}
-	for _, dep := range info.Deps {
-		if dep.Path == "github.com/flink-go/flink-go" {
-			return dep.Version
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, m := range append(info.Deps, &info.Main) {
+			if m.Path == "github.com/flink-go/flink-go" && m.Replace == nil && isTag(m.Version) {
+				return strings.TrimPrefix(m.Version, "v")
+			}
 		}
 	}
-	return ""
+	return development
+}
+
+// isTag excludes "(devel)", pseudo-versions and builds with uncommitted changes.
+func isTag(version string) bool {
+	return regexp.MustCompile(`^v\d+\.\d+\.\d+(-[a-z]+\.?\d*)?$`).MatchString(version)
 }

@@ -1,0 +1,277 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/resume"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage/all"
+	"github.com/flink-go/flink-go/runtime/cluster"
+)
+
+const (
+	// endPatience is how long a JobManager may take to list or drop its jobs before it is stopped regardless.
+	endPatience = 10 * time.Second
+	// fallbackSavepoints is the directory for savepoints if neither the command line nor the job names one.
+	fallbackSavepoints = "savepoints"
+)
+
+func newClusterStop(a *app) *cobra.Command {
+	var asJSON, savepoint bool
+	c := &cobra.Command{
+		Use:     "stop [--savepoint [directory]]",
+		Short:   "Stop the local cluster and its jobs",
+		Example: "  flink-go cluster stop\n  flink-go cluster stop --savepoint /save",
+		Long: `Stops the cluster that "cluster start" started, and prints how to resume each job that was running.
+
+With --savepoint, the jobs first stop with savepoints in the given directory, else in their savepoint directory, else
+in ./savepoints. If a savepoint fails, the cluster keeps running.`,
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			target := ""
+			if savepoint && len(args) == 1 {
+				target, err = location(args[0])
+			} else {
+				err = noArgs(c, args)
+			}
+			if err != nil {
+				return err
+			}
+			return a.clusterStop(c.Context(), savepoint, target, asJSON)
+		},
+	}
+	c.Flags().BoolVar(&savepoint, "savepoint", false, "stop the running jobs with savepoints first")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+// endedJob is a job that cluster stop ends.
+type endedJob struct {
+	ID         core.JobID `json:"id"`
+	Name       string     `json:"name"`
+	ResumeFrom string     `json:"resume-from,omitempty"`
+
+	resumeID   int64  // the checkpoint ID of ResumeFrom
+	checkpoint string // URL of its latest checkpoint
+	stopped    bool   // with a savepoint
+}
+
+func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, asJSON bool) error {
+	c, err := a.config()
+	if err != nil {
+		return err
+	}
+	var jobs []endedJob
+	var ending *cluster.Local // a cluster that was told to shut down, and may exit before it is signaled
+	if l, err := cluster.FindLocal(c); err == nil && l.JobManagersRun() > 0 {
+		if jobs, err = a.endJobs(ctx, c, l, savepoint, target); err != nil {
+			return err
+		}
+		ending = a.endForGood(ctx, c, l)
+	} else if err == nil && savepoint {
+		return errors.New("no JobManager is running to take savepoints: run cluster start first, or omit --savepoint")
+	}
+	l, err := cluster.StopLocal(c)
+	if err != nil && core.KindOf(err) != core.NotFound {
+		return err
+	}
+	gone := err != nil && ending == nil
+	if l = cmp.Or(l, ending); l != nil {
+		if err := l.Forget(); err != nil {
+			return err
+		}
+	}
+	a.findNewerCheckpoints(ctx, jobs)
+	switch {
+	case asJSON:
+		return printJSON(a.out, struct {
+			Stopped bool       `json:"stopped"`
+			Jobs    []endedJob `json:"jobs,omitempty"`
+		}{!gone, jobs})
+	case gone && l == nil:
+		a.say("No cluster to stop on this machine.")
+	case gone:
+		a.say("The cluster had ended already; its files are removed.")
+	default:
+		a.say("Stopped %s and %s.", counted(len(l.TaskManagers), "TaskManager"), jobManagersText(l))
+	}
+	a.printEnded(jobs)
+	if l != nil && l.Kept != "" {
+		a.say("Checkpoints of its jobs are kept in %s.", l.Kept)
+	}
+	return nil
+}
+
+// endJobs lists the running jobs, and stops them with savepoints if asked to. Without savepoints, a cluster that does
+// not answer is no error: it must still be stopped.
+func (a *app) endJobs(
+	ctx context.Context, c *conf.Config, l *cluster.Local, savepoint bool, target string,
+) ([]endedJob, error) {
+	var jobs []endedJob
+	client, err := a.connect(c, l.REST())
+	if err == nil {
+		defer client.Close()
+		jobs, err = runningJobs(ctx, client)
+	}
+	if !savepoint {
+		if err != nil {
+			_, _ = fmt.Fprintf(a.err, "warning: cannot list the running jobs: %v\n", err)
+		}
+		return jobs, nil
+	}
+	if err == nil {
+		err = a.stopWithSavepoints(ctx, client, jobs, target)
+	}
+	if err != nil {
+		a.printEnded(slices.DeleteFunc(jobs, func(j endedJob) bool { return !j.stopped }))
+		return nil, fmt.Errorf("%w\nThe cluster keeps running. Retry, cancel the job, or omit --savepoint", err)
+	}
+	return jobs, nil
+}
+
+func runningJobs(ctx context.Context, client *rest.Client) ([]endedJob, error) {
+	ctx, cancel := context.WithTimeout(ctx, endPatience)
+	defer cancel()
+	overview, err := client.JobsOverview(ctx)
+	var jobs []endedJob
+	for _, o := range overview {
+		if o.State.Terminal() {
+			continue
+		}
+		job := endedJob{ID: o.ID, Name: o.Name}
+		c, checkpointsErr := client.Checkpoints(ctx, o.ID)
+		err = errors.Join(err, checkpointsErr)
+		if r := c.Latest.Restored; r != nil {
+			job.ResumeFrom, job.resumeID = r.Path, r.ID
+		}
+		for _, done := range []*rest.Checkpoint{c.Latest.Completed, c.Latest.Savepoint} {
+			if done == nil || done.Path == nil {
+				continue
+			}
+			if !done.Savepoint {
+				job.checkpoint = *done.Path
+			}
+			if done.ID >= job.resumeID {
+				job.ResumeFrom, job.resumeID = *done.Path, done.ID
+			}
+		}
+		jobs = append(jobs, job)
+	}
+	return jobs, err
+}
+
+// stopWithSavepoints stops all jobs at once, because a pipeline's subscriber may wait for its publisher's savepoint.
+func (a *app) stopWithSavepoints(ctx context.Context, client *rest.Client, jobs []endedJob, target string) error {
+	errs := make([]error, len(jobs))
+	var stopping sync.WaitGroup
+	for i := range jobs {
+		stopping.Go(func() {
+			job := &jobs[i]
+			path, err := a.stopWithSavepoint(ctx, client, job.ID, target)
+			if err != nil {
+				errs[i] = fmt.Errorf("job %s (%s) did not stop with a savepoint: %w", job.ID, printable(job.Name), err)
+				return
+			}
+			job.ResumeFrom, job.stopped = path, true
+		})
+	}
+	stopping.Wait()
+	return errors.Join(errs...)
+}
+
+func (a *app) stopWithSavepoint(ctx context.Context, client *rest.Client, id core.JobID, dir string) (string, error) {
+	trigger, err := client.TriggerStop(ctx, id, rest.StopRequest{Target: dir, Format: "CANONICAL"})
+	// REST does not show a job's savepoint directory; only this refusal tells that it has none.
+	if err != nil && dir == "" && strings.Contains(err.Error(), conf.ExecutionCheckpointingSavepointDir.Key) {
+		if dir, err = location(fallbackSavepoints); err == nil {
+			return a.stopWithSavepoint(ctx, client, id, dir)
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	done, err := a.awaitSavepoint(ctx, client, id, trigger)
+	return done.Location, err
+}
+
+// findNewerCheckpoints updates jobs that completed another checkpoint, and deleted the listed one, before they ended.
+func (a *app) findNewerCheckpoints(ctx context.Context, jobs []endedJob) {
+	registry := all.Registry()
+	defer func() { _ = registry.Close() }() // it was only read
+	for i := range jobs {
+		job := &jobs[i]
+		if job.stopped || job.checkpoint == "" {
+			continue
+		}
+		var latest resume.Snapshot
+		dir, _, err := registry.Split(job.checkpoint)
+		if err == nil {
+			latest, err = resume.Latest(ctx, registry, dir)
+		}
+		if err != nil {
+			_, _ = fmt.Fprintf(a.err, "warning: job %s may have a newer checkpoint: %v\n", job.ID, err)
+		} else if latest.ID > job.resumeID {
+			job.ResumeFrom = latest.URL
+		}
+	}
+}
+
+func (a *app) printEnded(jobs []endedJob) {
+	for _, job := range jobs {
+		if job.ResumeFrom == "" {
+			a.say("Ended job %s (%s). It has no checkpoint and can only start without state.", job.ID, printable(job.Name))
+			continue
+		}
+		a.say("Ended job %s (%s). Resume it with:\n  flink-go run -s %s <program> [arguments]",
+			job.ID, printable(job.Name), shellQuote(printable(job.ResumeFrom)))
+	}
+}
+
+// shellQuote quotes a word for a POSIX shell if it needs that.
+func shellQuote(word string) string {
+	if !strings.ContainsAny(word, " \t\"'`$&|;<>()*?[]{}!#~\\") {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+func jobManagersText(l *cluster.Local) string {
+	if len(l.JobManagers) == 1 {
+		return fmt.Sprintf("the JobManager (pid %d)", l.JobManagers[0].PID)
+	}
+	return fmt.Sprintf("%d JobManagers", len(l.JobManagers))
+}
+
+// endForGood has the JobManager drop the jobs of a cluster whose directory outlives it, so that the next cluster does
+// not recover them. It returns l if the cluster is shutting down as a result.
+func (a *app) endForGood(ctx context.Context, c *conf.Config, l *cluster.Local) *cluster.Local {
+	if l.WorkDir != "" && conf.RaftDir.Get(c) == "" {
+		return nil
+	}
+	client, err := a.connect(c, l.REST())
+	if err != nil {
+		return nil
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, endPatience)
+	defer cancel()
+	removed := !slices.ContainsFunc(l.JobManagers, func(j cluster.LocalJobManager) bool { return len(j.Dirs) == 0 })
+	err = client.ShutDownCluster(ctx)
+	if err != nil && !removed {
+		_, _ = fmt.Fprintf(a.err, "warning: the jobs of the cluster are kept in %s: %v\n", c.WorkingDir(), err)
+	}
+	if err != nil {
+		return nil
+	}
+	return l
+}

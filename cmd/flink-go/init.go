@@ -1,0 +1,149 @@
+package main
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+const flinkGoModule = "github.com/flink-go/flink-go"
+
+// The template is a package of this module, so that its job and test are compiled and run with all other tests.
+//
+//go:embed template/*.go
+var template embed.FS
+
+func newInit(a *app) *cobra.Command {
+	var module, source string
+	c := &cobra.Command{
+		Use:     "init [options] <directory>",
+		Short:   "Create a Go module with a job and its test",
+		Example: "  flink-go init clicks\n  flink-go init --module example.com/clicks clicks",
+		Long: `Creates go.mod, main.go and main_test.go. The module depends on the flink-go that this command came from: a
+published version, the sources in a release archive, or a clone. Existing files are never overwritten.`,
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) != 1 || args[0] == "" {
+				return usage("%s takes one directory", c.CommandPath())
+			}
+			return a.initModule(c.Context(), args[0], module, source)
+		},
+	}
+	c.Flags().StringVar(&module, "module", "", "module `path` (default: the name of the directory)")
+	c.Flags().StringVar(&source, "source", "", "`directory` of a flink-go clone to depend on")
+	return c
+}
+
+func (a *app) initModule(ctx context.Context, dir, module, source string) (err error) {
+	if module == "" {
+		abs, err := filepath.Abs(dir)
+		if err != nil {
+			return err
+		}
+		module = strings.Trim(regexp.MustCompile(`[^A-Za-z0-9_.-]+`).ReplaceAllString(filepath.Base(abs), "-"), "-.")
+	}
+	if !regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.~/-]*$`).MatchString(module) {
+		return usage("%q is not a module path: choose one with --module", module)
+	}
+	files, err := moduleFiles(module, source)
+	if err != nil {
+		return err
+	}
+	for name := range files {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			return usage("%s already exists: choose another directory", filepath.Join(dir, name))
+		}
+	}
+	if err := os.MkdirAll(dir, 0o777); err != nil { //nolint:gosec // the user's umask applies
+		return err
+	}
+	defer func() {
+		if err != nil { // so that the command can be repeated
+			for name := range files {
+				_ = os.Remove(filepath.Join(dir, name))
+			}
+		}
+	}()
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o666); err != nil { //nolint:gosec // likewise
+			return err
+		}
+	}
+	// Unlike go mod tidy, this needs only the modules that the job is built from.
+	resolve := exec.CommandContext(ctx, "go", "list", "-mod=mod", "-deps", "-test", ".")
+	resolve.Dir, resolve.Env, resolve.Stderr = dir, append(os.Environ(), "GOWORK=off"), a.err
+	if err := resolve.Run(); err != nil {
+		return fmt.Errorf("resolve the dependencies of the module: %w", err)
+	}
+	a.say("Created module %s. Next:\n  cd %s\n  go test\n  go run .", module, shellQuote(dir))
+	return nil
+}
+
+// moduleFiles returns the content of a new module by file name.
+func moduleFiles(module, source string) (map[string][]byte, error) {
+	files := map[string][]byte{"go.sum": nil}
+	for _, name := range []string{"main.go", "main_test.go"} {
+		content, err := fs.ReadFile(template, "template/"+name)
+		if err != nil {
+			return nil, err
+		}
+		files[name] = content
+	}
+	goMod := fmt.Sprintf("module %s\n\ngo 1.26.0\n\nrequire %s ", module, flinkGoModule)
+	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Sum != "" && source == "" { // installed from a module proxy
+		files["go.mod"] = []byte(goMod + info.Main.Version + "\n")
+		return files, nil
+	}
+	source, err := findSource(source)
+	if err != nil {
+		return nil, err
+	}
+	files["go.mod"] = fmt.Appendf(nil, "%sv0.0.0\n\nreplace %s => %q\n", goMod, flinkGoModule, source)
+	files["go.sum"], err = os.ReadFile(filepath.Join(source, "go.sum"))
+	return files, err
+}
+
+// findSource returns the root of flink-go's sources: the given directory, or the one that this command came from.
+func findSource(given string) (string, error) {
+	if given != "" {
+		if !isSource(given) {
+			return "", usage("--source %s: the directory has no go.mod of %s", given, flinkGoModule)
+		}
+		return filepath.Abs(given)
+	}
+	var starts []string
+	if self, err := os.Executable(); err == nil {
+		if self, err = filepath.EvalSymlinks(self); err == nil {
+			starts = append(starts, filepath.Join(self, "../../src")) // in an archive; bin/ of a clone is found above it
+		}
+	}
+	if _, file, _, ok := runtime.Caller(0); ok && filepath.IsAbs(file) { // built in a clone without -trimpath
+		starts = append(starts, filepath.Dir(file))
+	}
+	if here, err := os.Getwd(); err == nil {
+		starts = append(starts, here)
+	}
+	for _, dir := range starts {
+		for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+			if isSource(dir) {
+				return dir, nil
+			}
+		}
+	}
+	return "", errors.New("cannot find the sources of flink-go: name a clone, or src of a release archive, with --source")
+}
+
+func isSource(dir string) bool {
+	content, _ := os.ReadFile(filepath.Join(dir, "go.mod"))
+	return strings.HasPrefix(string(content), "module "+flinkGoModule+"\n")
+}
