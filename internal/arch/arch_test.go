@@ -66,7 +66,8 @@ var layers = map[string][]string{
 	"runtime/driver": {"core", "slots"},
 	"runtime/worker": {"core", "internal/state", "conf", "graph", "graph/keyed", "graph/operator", "graph/preview", "graph/snapshot", "internal/certs", "rpc", "rpc/proto", "runtime/checkpoint", "runtime/checkpoint/statefile",
 		"runtime/checkpoint/storage", "runtime/metrics", "runtime/network", "runtime/profile", "runtime/registry", "runtime/task",
-		"internal/accumulators"},
+		"internal/accumulators",
+		"internal/captures"},
 	"runtime/dispatcher": {"core", "graph", "rpc", "rpc/proto", "scheduler", "runtime/checkpoint", "runtime/checkpoint/storage",
 		"runtime/registry", "internal/jobcheck", "internal/jobmasterapi"},
 	"runtime/resourcemanager": {"core", "rpc", "rpc/proto", "slots", "runtime/driver"},
@@ -75,7 +76,8 @@ var layers = map[string][]string{
 		"internal/accumulators"},
 	"runtime/taskexecutor": {"core", "graph", "rpc", "rpc/proto", "slots", "runtime/checkpoint/storage", "runtime/registry", "runtime/worker"},
 	// The child-process implementation of the TaskExecutor's Workers.
-	"runtime/taskexecutor/process": {"core", "graph", "rpc", "rpc/proto", "internal/landlock", "runtime/blob", "runtime/registry", "runtime/taskexecutor", "runtime/worker"},
+	"runtime/taskexecutor/process": {"core", "graph", "rpc", "rpc/proto", "internal/landlock", "runtime/blob", "runtime/registry", "runtime/taskexecutor", "runtime/worker",
+		"internal/shipped"},
 	"runtime/cluster": {"core", "conf", "graph", "internal/certs", "rpc", "rpc/proto", "rpc/wire", "web", "runtime/blob", "runtime/metrics", "runtime/metrics/prom", "runtime/metrics/jobs", "runtime/dispatcher",
 		"runtime/resourcemanager", "runtime/jobmaster", "runtime/taskexecutor", "runtime/taskexecutor/process", "runtime/worker", "runtime/driver", "scheduler", "slots",
 		"runtime/checkpoint", "runtime/checkpoint/storage", "runtime/registry"},
@@ -96,7 +98,8 @@ var layers = map[string][]string{
 	"api/job": {"core", "conf", "graph", "rpc", "rpc/proto", "api/stream", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage",
 		"runtime/state/pebble", "runtime/task", "runtime/worker",
 		"internal/drops", "internal/accumulators",
-		"internal/joblog"},
+		"internal/joblog",
+		"internal/captures", "internal/keygroups", "internal/resume", "internal/shipped"},
 
 	"internal/operators": {"internal/flowcontrol", "core", "graph/operator", "graph/snapshot", "internal/drops", "internal/records", "internal/state",
 		"api/stream/state"},
@@ -114,10 +117,12 @@ var layers = map[string][]string{
 	// Another store for topics, with its library.
 	"connectors/netty/zookeeper": {"core", "graph/operator", "api/stream", "connectors/netty"},
 	"web": {"core", "conf", "graph", "api/rest", "runtime/explain", "runtime/metrics", "runtime/metrics/jobs", "rpc", "rpc/proto", "scheduler", "runtime/blob", "runtime/registry", "internal/certs", "internal/landlock", "internal/rescale",
-		"internal/drops"},
+		"internal/drops",
+		"internal/keygroups", "internal/shipped"},
 	"cmd/": {"core", "conf", "graph", "graph/compat", "internal/certs", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage/all",
 		"runtime/registry", "runtime/registry/node", "cmd/internal/members", "cmd/internal/tracing", "runtime/metrics/jobs", "runtime/metrics/traces",
-		"internal/joblog", "internal/stateview", "runtime/checkpoint/storage"},
+		"internal/joblog", "internal/stateview", "runtime/checkpoint/storage",
+		"cmd/internal/envscan", "internal/resume"},
 	"examples/": {"api/stream", "api/stream/state", "api/stream/window", "api/job", "connectors/", "examples/internal/result"},
 	"internal/": {"core"},
 	"test/": {"core", "api/rest", "api/job", "api/stream", "api/stream/state", "api/stream/window", "connectors/", "runtime/checkpoint/storage/s3",
@@ -140,6 +145,13 @@ var layers = map[string][]string{
 		"internal/accumulators"},
 
 	"internal/sharedregistry": {"core", "conf", "api/rest", "graph/operator", "internal/certs"},
+
+	"internal/captures":  {"graph"},
+	"internal/keygroups": {"core", "graph", "graph/snapshot", "rpc/proto"},
+	"internal/resume":    {"core", "graph", "rpc", "rpc/proto", "runtime/checkpoint", "runtime/checkpoint/storage"},
+	"internal/shipped":   {"graph"},
+	// The job that flink-go init writes.
+	"cmd/flink-go/template": {"api/job", "api/stream", "api/stream/window", "connectors/"},
 
 	// Kits that only tests import.
 	"internal/certs/certstest":          {"internal/certs"},
