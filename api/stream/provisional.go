@@ -18,6 +18,7 @@ import (
 type ProvisionalReader interface {
 	Positioner
 	// Taken says that the next call of Position is for this checkpoint. It may never be complete; then a later one is.
+	// It is called even if the source is not Provisional.
 	Taken(checkpoint int64)
 	// Held says that a checkpoint is complete and not settled, and that the job goes back behind it only if this source says so: it has no other
 	// Provisional one. A notice may be lost.

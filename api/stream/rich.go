@@ -140,6 +140,7 @@ type pushReader[T any] struct {
 	full   timedBatch[T] // Run's
 	inside bool          // Run is in Locked
 	still  bool          // a checkpoint is being taken: only what Locked has begun goes on
+	resume bool          // still ends when the task asks for records
 	idle   bool          // the task waits to be woken
 	over   bool          // the attempt ends
 	ended  bool          // Run has returned
@@ -213,18 +214,25 @@ func (r *pushReader[T]) unlock() {
 func (r *pushReader[T]) PauseQueue() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.still = true
+	r.still, r.resume = true, false
 	for r.inside && len(r.full.v) == 0 && r.next == len(r.batch.v) {
 		r.room.Wait()
 	}
 	return len(r.full.v) == 0 && r.next == len(r.batch.v)
 }
 
-// ResumeQueue implements sources.PushReader.
+// ResumeQueue implements sources.PushReader. Run stays paused until the task reads again. Otherwise every checkpoint
+// would emit another batch into a job that is backpressured.
 func (r *pushReader[T]) ResumeQueue() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.still = false
+	r.resume = true
+	r.wake()
+}
+
+// release ends a pause of Run. The lock is held.
+func (r *pushReader[T]) release() {
+	r.still, r.resume = false, false
 	r.room.Broadcast()
 }
 
@@ -247,6 +255,9 @@ func (r *pushReader[T]) Next(v *T) (int64, Status, error) {
 func (r *pushReader[T]) refill() (Status, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.resume {
+		r.release()
+	}
 	if len(r.full.v) == 0 {
 		if r.ended {
 			return End, r.err
@@ -275,7 +286,9 @@ func (r *pushReader[T]) cancel() {
 
 func (r *pushReader[T]) Close() error {
 	r.stop()
-	r.ResumeQueue() // a checkpoint that was begun, but not taken
+	r.mu.Lock()
+	r.release()
+	r.mu.Unlock()
 	r.running.Wait()
 	return r.f.Close()
 }

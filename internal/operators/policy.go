@@ -5,6 +5,7 @@ import (
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/drops"
+	"github.com/flink-go/flink-go/internal/flowcontrol"
 	"github.com/flink-go/flink-go/internal/records"
 )
 
@@ -111,6 +112,9 @@ func (g *guarding) Throttle(full func() bool) {
 		t.Throttle(full)
 	}
 }
+
+// FlowControl implements flowcontrol.Provider.
+func (g *guarding) FlowControl() flowcontrol.Task { return flowcontrol.Of(g.Task) }
 
 // ForwardLatency implements operator.LatencyForwarder.
 func (g *guarding) ForwardLatency(m *operator.LatencyMarker) {

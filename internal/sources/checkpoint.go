@@ -69,7 +69,7 @@ func (n *Source) Snapshot(w snapshot.Writer, b *operator.Barrier) error {
 	n.taken = b.ID
 	var function any = n.subtask.Object
 	for _, s := range n.open {
-		if p, ok := s.reader.(provisionalReader); ok && n.cfg.Provisional {
+		if p, ok := s.reader.(provisionalReader); ok {
 			p.Taken(b.ID)
 		}
 		if p, ok := s.reader.(PushReader); ok {

@@ -78,6 +78,7 @@ type Coordinator struct {
 	hold   time.Time // until when none begins, because the last was not to be
 	tries  int       // how many in a row were not to be
 	again  bool      // one was given up and begins again
+	hurry  bool      // the next one does not wait for the interval
 	full   bool      // the next one shares no file with earlier ones: those are not the job's
 
 	restoreFailed bool

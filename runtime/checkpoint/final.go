@@ -51,7 +51,7 @@ func finalityOf(job *graph.JobGraph) finality {
 // provisional tells whether a complete checkpoint may not be final.
 func (f *finality) provisional() bool { return len(f.vertices) > 0 }
 
-// unsettledBy returns the subtasks that have not settled a checkpoint, at most so many. One that has finished has read nothing that could be
+// unsettledBy returns the subtasks that have not settled a checkpoint, at most so many (-1: all). One that has finished has read nothing that could be
 // taken back.
 func (c *Coordinator) unsettledBy(checkpoint int64, most int) (by []Task) {
 	f := &c.final

@@ -42,6 +42,7 @@ type pending struct {
 	missing  int
 	writing  bool // of its metadata, which all have contributed to
 	written  bool // it is durable
+	hurried  bool // see Coordinator.Hurry
 	meta     *pb.CheckpointMetadata
 	askedBy  []*operation
 	stats    *core.CheckpointStats

@@ -161,6 +161,9 @@ func (c *Coordinator) completed(p *pending, latestFinal int64) {
 		c.isFinal(p.id)
 	}
 	c.emit(NotifyCompleted{Checkpoint: p.id, Final: final, Held: !final && c.final.sources == 1, Stop: p.kind.Stops(), Tasks: p.tasks()})
+	if p.hurried {
+		c.requestSettling(p.id)
+	}
 	for _, old := range subsumed {
 		c.discard(old)
 	}

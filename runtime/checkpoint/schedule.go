@@ -124,6 +124,8 @@ func (c *Coordinator) upcoming() (op *operation, at time.Time, some bool) {
 	switch {
 	case c.again || c.unserved():
 		self = c.hold
+	case c.hurry:
+		self = later(c.paused, c.hold)
 	case !c.next.IsZero():
 		self = later(later(c.next, c.paused), c.hold)
 	case c.leans():
@@ -151,8 +153,9 @@ func (c *Coordinator) start(op *operation) bool {
 	if op != nil {
 		kind, canonical, full = op.Request.Kind, op.Canonical, full || op.Full || op.Request.Kind.Savepoint()
 	}
+	hurried := c.hurry && kind == Periodic
 	if kind == Periodic {
-		c.again = false
+		c.again, c.hurry = false, false
 		if c.cfg.Settings.Interval > 0 {
 			c.next = c.rhythm.next(c.now, c.cfg.Settings.Interval)
 		}
@@ -168,6 +171,7 @@ func (c *Coordinator) start(op *operation) bool {
 	id := c.nextID
 	c.nextID, c.begun = id+1, true
 	p := &pending{id: id, kind: kind, began: c.now, deadline: c.now.Add(c.cfg.Settings.Timeout), name: fmt.Sprintf("chk-%d", id)}
+	p.hurried = hurried
 	if op != nil {
 		op.begins++
 		op.Checkpoint = id

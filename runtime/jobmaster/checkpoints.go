@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/flowcontrol"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
@@ -25,6 +26,8 @@ const keyCheckpoint = "checkpoint"
 // checkpoints carries out what the checkpoint coordinator decides: calls to tasks through their outboxes, I/O beside the
 // main goroutine, which owns all of it.
 type checkpoints struct {
+	flow *flowcontrol.Controller // lets barriers pass full buffers; nil until there is one
+
 	m        *JobMaster
 	storage  *storage.Registry
 	settings checkpoint.Settings
@@ -221,6 +224,8 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 		if c.folder != "" {
 			c.delete(deletion{what: c.folder, do: func(ctx context.Context) error { return c.clean(ctx, e.Kept) }})
 		}
+	case checkpoint.RequestSettling:
+		c.requestSettling(e)
 	case checkpoint.GoBack:
 		c.goBack(e)
 	case checkpoint.Restart:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/accumulators"
+	"github.com/flink-go/flink-go/internal/flowcontrol"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/scheduler"
@@ -229,7 +230,9 @@ func (m *JobMaster) operatorEvent(id core.ExecutionAttemptID, e *pb.OperatorEven
 	if !m.exec.Current(id) {
 		return
 	}
-	if err := m.sourceEvent(id, e); err != nil {
+	if message, ok := flowcontrol.Decode(e.GetPayload()); ok {
+		m.flowEvent(id, message)
+	} else if err := m.sourceEvent(id, e); err != nil {
 		m.apply(m.exec.FailAttempts(time.Now(), []core.ExecutionAttemptID{id}, m.failure(err)))
 	}
 }

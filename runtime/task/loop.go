@@ -185,7 +185,7 @@ func (t *Task) between() {
 		t.publish()
 		t.meter.counted.Store(t.meter.now())
 	}
-	if len(t.timers) > 0 {
+	if len(t.timers) > 0 && !t.timersPaused() {
 		t.fire(now)
 	}
 	if t.flush.busy >= 0 && now-t.flush.last >= t.flush.busy {
@@ -225,6 +225,9 @@ func (t *Task) room() {
 }
 
 func (t *Task) full() bool {
+	if t.flowBlocked() {
+		return true
+	}
 	for _, o := range t.outputs {
 		if o.Full() {
 			return true
@@ -283,8 +286,9 @@ func (t *Task) yield() {
 // prepare does what is due before a wait: timers, idle functions, the flush. It returns the end of the wait, zero if it
 // has none; ok false: there shall be no wait.
 func (t *Task) prepare(at time.Time) (end time.Time, ok bool) {
-	now := t.elapsed()
-	if len(t.timers) > 0 {
+	t.reportBuffers()
+	now, timed := t.elapsed(), !t.timersPaused()
+	if len(t.timers) > 0 && timed {
 		t.fire(now)
 	}
 	const never = time.Duration(1<<63 - 1)
@@ -317,7 +321,7 @@ func (t *Task) prepare(at time.Time) (end time.Time, ok bool) {
 			until = min(until, next)
 		}
 	}
-	if len(t.timers) > 0 {
+	if len(t.timers) > 0 && timed {
 		until = min(until, t.timers[0].at)
 	}
 	// A checkpoint between two timers takes messages out of the gate.

@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/accumulators"
+	"github.com/flink-go/flink-go/internal/flowcontrol"
 	"github.com/flink-go/flink-go/runtime/network"
 )
 
@@ -65,6 +66,7 @@ type Task struct {
 	// Of the task's goroutine:
 	disk    StateStore // nil: keyed state is on the heap
 	ckpt    checkpoints
+	flow    flowControl
 	from    *Restored      // what the attempt begins with, nil: nothing
 	marks   map[int]int64  // by input: the event time it begins with
 	edgesIn []network.Edge // as vertex.Inputs
@@ -159,6 +161,10 @@ func (t *Task) stop(cause error) {
 // earlier, or a split could be in neither half of a checkpoint: so it matters that operators that yield, during which
 // orders of barriers are put off and events are not, are never in the chain of a source.
 func (t *Task) HandleEvent(op core.OperatorID, payload []byte) {
+	if m, ok := flowcontrol.Decode(payload); ok {
+		t.handleFlow(m)
+		return
+	}
 	t.action(func() {
 		for i, n := range t.nodes {
 			if t.vertex.Operators[i].ID != op {

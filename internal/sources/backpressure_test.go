@@ -1,0 +1,74 @@
+package sources_test
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/graph/snapshot"
+)
+
+// flood collects as fast as it may.
+type flood struct{}
+
+func (*flood) Open(*stream.RuntimeContext) error           { return nil }
+func (*flood) Cancel()                                     {}
+func (*flood) Close() error                                { return nil }
+func (*flood) SnapshotState(*stream.SnapshotContext) error { return nil }
+
+func (*flood) Run(ctx *stream.SourceContext[event]) error {
+	for ctx.Context().Err() == nil {
+		ctx.Collect(event{})
+	}
+	return nil
+}
+
+func (s *subtask) checkpoint(id int64) {
+	source := s.operators[0].Lifecycle
+	source.(operator.Forwarder).BeforeBarrier()
+	check(s.t, source.(operator.Snapshotter).Snapshot(new(snapshot.Memory), &operator.Barrier{ID: id}))
+}
+
+func TestCheckpointsOfABackpressuredRichSourceEmitItsQueueOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := start(t, chain(t, stream.RichSource("flood", &flood{}), nil), 0, 1, nil)
+		var emitted []int
+		for id := range int64(3) {
+			synctest.Wait()
+			s.checkpoint(id + 1)
+			emitted = append(emitted, len(s.records))
+		}
+		if emitted[0] == 0 || emitted[2] != emitted[0] {
+			t.Errorf("records after each checkpoint: %v", emitted)
+		}
+		s.poll(1)
+		synctest.Wait()
+		if s.poll(1); len(s.records) == emitted[2] {
+			t.Error("the source stays paused")
+		}
+		check(t, s.operators[0].Lifecycle.Close())
+	})
+}
+
+// acknowledging needs checkpoint IDs to know which of its positions a notification covers.
+type acknowledging struct {
+	*reader
+	taken []int64
+}
+
+func (a *acknowledging) Taken(checkpoint int64) { a.taken = append(a.taken, checkpoint) }
+func (*acknowledging) Held(int64)               {}
+
+func TestReaderLearnsCheckpointIDsWithoutBeingProvisional(t *testing.T) {
+	r := &acknowledging{reader: &reader{in: &input{splits: [][]int64{nil}, unbounded: true}}}
+	src := stream.Source[event]{Open: func(*stream.RuntimeContext) (stream.Reader[event], error) { return r, nil }}
+	s := start(t, chain(t, src, nil), 0, 1, nil)
+	s.poll(1)
+	s.checkpoint(7)
+	s.checkpoint(8)
+	if !slices.Equal(r.taken, []int64{7, 8}) {
+		t.Errorf("it was told of checkpoints %v", r.taken)
+	}
+}

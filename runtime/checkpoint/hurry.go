@@ -1,0 +1,29 @@
+package checkpoint
+
+import "time"
+
+// RequestSettling asks the tasks of Provisional sources to have their upstream jobs take a checkpoint now.
+type RequestSettling struct{ Tasks []Task }
+
+func (RequestSettling) effect() {}
+
+// Hurry says that a buffer in this or another job waits for a final checkpoint with an ID above after. One begins ahead
+// of the interval unless it is in progress already. The minimum pause still applies.
+func (c *Coordinator) Hurry(now time.Time, after int64) []Effect {
+	c.begin(now)
+	if n := len(c.pending); n > 0 && c.pending[n-1].id > after {
+		c.pending[n-1].hurried = true
+	} else {
+		c.hurry = c.cfg.Settings.Interval > 0
+	}
+	if c.crowded() || c.settling() { // no checkpoint can begin before an earlier one is final
+		c.requestSettling(c.nextID - 1)
+	}
+	return c.end()
+}
+
+func (c *Coordinator) requestSettling(checkpoint int64) {
+	if tasks := c.unsettledBy(checkpoint, -1); len(tasks) > 0 {
+		c.emit(RequestSettling{tasks})
+	}
+}

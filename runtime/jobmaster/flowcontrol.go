@@ -1,0 +1,71 @@
+package jobmaster
+
+import (
+	"time"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/flowcontrol"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
+)
+
+// flowEvent takes a flow control message of a task.
+func (m *JobMaster) flowEvent(from core.ExecutionAttemptID, message flowcontrol.Message) {
+	c := m.checkpoints
+	if message.Kind == flowcontrol.Checkpoint {
+		c.run(c.core.Hurry(time.Now(), message.Arg))
+		return
+	}
+	if c.flow == nil {
+		c.flow = flowcontrol.NewController(flowJob{m})
+	}
+	for _, d := range c.flow.Handle(time.Now(), from, message) {
+		m.sendFlow(d.To, d.Message)
+	}
+}
+
+// sendFlow sends a message to an attempt, unless that is over.
+func (m *JobMaster) sendFlow(to core.ExecutionAttemptID, message flowcontrol.Message) {
+	id, on, ok := m.exec.CurrentOf(to.Vertex, to.Subtask)
+	if tm := m.tms[on]; ok && id == to && tm != nil {
+		m.postEvent(tm, &pb.OperatorEvent{
+			Attempt: attemptToProto(id), Operator: core.OperatorID{}.Bytes(), Payload: message.Encode(),
+		})
+	}
+}
+
+func (c *checkpoints) requestSettling(e checkpoint.RequestSettling) {
+	for _, t := range e.Tasks {
+		c.m.sendFlow(c.attempt(t), flowcontrol.Message{Kind: flowcontrol.Settle})
+	}
+}
+
+// flowJob implements flowcontrol.Job.
+type flowJob struct{ m *JobMaster }
+
+func (j flowJob) Current(id core.ExecutionAttemptID) bool { return j.m.exec.Current(id) }
+
+func (j flowJob) Upstream(of core.VertexID) (running []core.ExecutionAttemptID, all bool) {
+	m, subtasks := j.m, j.m.exec.Subtasks()
+	seen := map[core.VertexID]bool{}
+	all = true
+	for next := []core.VertexID{of}; len(next) > 0; next = next[1:] {
+		for _, in := range m.cfg.Job.Vertices[m.checkpoints.vertices[next[0]]].Inputs {
+			if seen[in.Source] {
+				continue
+			}
+			seen[in.Source], next = true, append(next, in.Source)
+			v := m.checkpoints.vertices[in.Source]
+			for s, at := range subtasks[v] {
+				switch at.State {
+				case core.ExecutionRunning:
+					running = append(running, m.exec.AttemptOf(v, s, at.Attempt))
+				case core.ExecutionFinished:
+				default:
+					all = false
+				}
+			}
+		}
+	}
+	return running, all
+}
