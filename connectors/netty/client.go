@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/frame"
 	"github.com/flink-go/flink-go/internal/retry"
@@ -21,6 +22,7 @@ import (
 type inbox struct {
 	hello   hello  // without Streams
 	deliver func() // wakes the task
+	review  func() // has the task look at new connections, also while it is backpressured; may be nil
 	log     *slog.Logger
 	dial    func(ctx context.Context, address string, secret []byte) (net.Conn, error)
 
@@ -44,6 +46,8 @@ type inbox struct {
 	losses  []loss // that the task is yet to report
 
 	connections int
+	publishers  int    // subtasks of the publisher that had not ended when the topic was last seen
+	seen        bool   // the registry has answered
 	clients     int    // that have not heard that their publisher knows that the source has read everything
 	over        bool   // the source has
 	safe        bool   // and that is in a checkpoint that is final, so that what comes later is final as well: nothing is read any more
@@ -64,7 +68,7 @@ type received struct {
 	cutShort    bool // the loss of its end was noted
 }
 
-// inbound is one frame, the beginning of a connection, or a latency marker.
+// inbound is one frame, the beginning of a connection, or a latency marker. An empty one makes the task look at event time.
 type inbound struct {
 	head    frame.Header
 	payload []byte
@@ -80,6 +84,9 @@ func (in *inbox) put(i inbound) {
 	if in.waits {
 		in.waits = false
 		in.deliver()
+	}
+	if in.review != nil && (i.welcome != nil || i.gone != nil) {
+		in.review()
 	}
 }
 
@@ -136,14 +143,24 @@ func (in *inbox) left() bool {
 }
 
 // topic notes whether there is a publisher, and what opens its connections.
-func (in *inbox) topic(there bool, secret []byte) {
+func (in *inbox) topic(p *Publisher, there bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.secret = secret
+	if in.seen = true; there { // a publisher whose lease has expired may still run
+		in.secret, in.publishers = p.Secret, p.Parallelism
+		for _, r := range p.Subtasks {
+			if r.End != nil {
+				in.publishers--
+			}
+		}
+	}
 	if in.absent = !there; in.absent && in.over {
 		in.deliver()
 	}
 }
+
+// waiting reports whether the source knows no publisher. The lock is held.
+func (in *inbox) waiting() bool { return (!in.seen || in.absent) && in.connections == 0 && !in.over }
 
 // connection counts a connection that begins or ends.
 func (in *inbox) connection(n int) {
@@ -161,6 +178,9 @@ func (in *inbox) fail(err error) {
 	}
 	in.waits = false
 	in.deliver()
+	if in.review != nil {
+		in.review()
+	}
 }
 
 // known are the positions that a new connection begins with, and see hello.Met.
@@ -260,8 +280,10 @@ func (in *inbox) ended(all map[streamID]StreamEnd) error {
 		}
 		if in.hello.Delivery.keeps() && slices.ContainsFunc(r.shares, func(s share) bool { return !had(s) }) {
 			if in.hello.OnMissing == FailOnMissing {
-				return fmt.Errorf("subtask %d of topic %q has ended, and what this job has yet to read of it is not kept any more: let the source go on by netty.OnMissing or %s, or start the job anew",
-					id.Subtask, in.hello.Topic, keyMissing)
+				if in.hello.Delivery.exactly() && slices.ContainsFunc(r.shares, func(s share) bool { return s.Generation < end.First }) {
+					return errRestarted(in.hello.Topic)
+				}
+				return errNotRetained("the last records", id.Subtask, in.hello.Topic)
 			}
 			if !r.cutShort {
 				r.cutShort = true
@@ -441,8 +463,11 @@ func (c *NettyClient) run(ctx context.Context) {
 		case refused.why == refusedTaken && taken.IsZero():
 			taken = time.Now()
 		case refused.why == refusedTaken && time.Since(taken) < leaves:
-		default:
+		case refused.why == refusedTaken: // the other job may end
 			c.in.fail(refused)
+			return
+		default:
+			c.in.fail(stream.Permanent(refused))
 			return
 		}
 		if connected {

@@ -24,6 +24,7 @@ type NettyClientHandler struct {
 	welcome *welcome
 	heard   atomic.Int64  // frames
 	read    atomic.Int64  // bytes that the task has read since the last credit
+	hurry   atomic.Bool   // the publisher is to be asked for a checkpoint
 	wake    chan struct{} // capacity 1: one signal says "there is something to say"
 	codecs  []any         // codec.Reader for the records of each stream; the task makes and uses them
 
@@ -87,7 +88,7 @@ func (h *NettyClientHandler) greet(r *bufio.Reader, to *RegisterRecord) error {
 	if _, err := h.conn.Write(out); err != nil {
 		return err
 	}
-	h.welcome = new(welcome)
+	h.welcome = &welcome{job: to.Job}
 	if err := readFirst(r, frame.Answer, "answer", h.welcome); err != nil {
 		return err
 	}
@@ -190,6 +191,7 @@ func (h *NettyClientHandler) talk(done <-chan struct{}) error {
 		} else if time.Since(at) > silence {
 			return errSilent
 		}
+		hurry := h.hurry.Swap(false)
 		h.mu.Lock()
 		acks, held := h.acks, h.held
 		h.acks, h.held = nil, nil
@@ -205,6 +207,9 @@ func (h *NettyClientHandler) talk(done <-chan struct{}) error {
 			if buf, err = appendJSON(buf, frame.Hold, held); err != nil {
 				return err
 			}
+		}
+		if hurry { // after the Hold, which the checkpoint takes into account
+			buf = frame.Append(buf, frame.Header{Kind: frame.Credit, Seq: checkpointSoon}, nil)
 		}
 		if !said && h.in.finished() {
 			said = true

@@ -26,6 +26,9 @@ var deliveries = []Delivery{AtMostOnce, AtLeastOnce, ExactlyOnce, ExactlyOnceCom
 // keeps tells whether what was sent is kept until it is acknowledged.
 func (d Delivery) keeps() bool { return d != AtMostOnce }
 
+// exactly reports whether no record may count twice.
+func (d Delivery) exactly() bool { return d == ExactlyOnce || d == ExactlyOnceCommitted }
+
 func (d Delivery) fault() string {
 	if slices.Contains(deliveries, d) {
 		return ""

@@ -144,6 +144,14 @@ func (j *journal) end() int { return j.dropped + len(j.entries) }
 
 func (j *journal) at(index int) *entry { return j.entries[index-j.dropped] }
 
+// offset is the number of bytes before the entry with this index, or before the oldest that is kept.
+func (j *journal) offset(index int) int64 {
+	if index = max(index, j.dropped); index < j.end() {
+		return j.at(index).begin
+	}
+	return j.total
+}
+
 // find returns the index of the first entry that has anything behind number n.
 func (j *journal) find(n uint64) int {
 	return j.dropped + sort.Search(len(j.entries), func(i int) bool { return j.entries[i].last() > n })

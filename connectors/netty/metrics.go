@@ -19,6 +19,11 @@ func (s *NettyServer) metrics() {
 	m.Gauge("finalEpoch", s.epoch(func(j *journal) uint64 { return j.final }))
 	m.Gauge("bufferedMemoryBytes", s.gauge(func() float64 { return float64(s.memory) }))
 	m.Gauge("bufferedDiskBytes", s.gauge(func() float64 { return float64(s.disk) }))
+	m.Gauge("bufferLimitBytes", func() float64 { return float64(s.limit()) })
+	m.Gauge("bufferFull", s.gauge(func() float64 { return oneIf(s.pressure.full) }))
+	m.Gauge("awaitedSubscribers", s.gauge(func() float64 {
+		return max(float64(s.waitFor-len(s.subscribers)), oneIf(s.waitFor > 0)) // one may lack subtasks
+	}))
 	m.Gauge("droppedSubscribers", func() float64 { return float64(s.dropped.Load()) })
 }
 
@@ -75,19 +80,24 @@ func (s *NettyServer) behind(place func(*journal) uint64) float64 {
 // metrics registers what a source says of its topic.
 func (s *NettySource[T]) metrics() {
 	m := s.ctx.Metrics().Group("pipeline", "").Group("topic", s.topic)
-	m.Gauge("connections", func() float64 {
-		s.in.mu.Lock()
-		defer s.in.mu.Unlock()
-		return float64(s.in.connections)
-	})
-	m.Gauge("missingRecords", func() float64 {
-		s.in.mu.Lock()
-		defer s.in.mu.Unlock()
-		return float64(s.in.missing)
-	})
-	m.Gauge("receivedNotRead", func() float64 {
-		s.in.mu.Lock()
-		defer s.in.mu.Unlock()
-		return float64(len(s.in.items))
-	})
+	in := s.in
+	gauge := func(name string, value func() float64) {
+		m.Gauge(name, func() float64 {
+			in.mu.Lock()
+			defer in.mu.Unlock()
+			return value()
+		})
+	}
+	gauge("connections", func() float64 { return float64(in.connections) })
+	gauge("missingRecords", func() float64 { return float64(in.missing) })
+	gauge("receivedNotRead", func() float64 { return float64(len(in.items)) })
+	gauge("waitingForTopic", func() float64 { return oneIf(in.waiting()) })
+	gauge("disconnectedPublishers", func() float64 { return oneIf(!in.over) * float64(max(in.publishers-in.connections, 0)) })
+}
+
+func oneIf(set bool) float64 {
+	if set {
+		return 1
+	}
+	return 0
 }

@@ -66,6 +66,11 @@ func least(all []share) uint64 {
 	return slices.MinFunc(all, func(a, b share) int { return cmp.Compare(a.Number, b.Number) }).Number
 }
 
+// beyond reports whether any share is past number n.
+func beyond(all []share, n uint64) bool {
+	return slices.ContainsFunc(all, func(s share) bool { return s.Number > n })
+}
+
 // cut returns the shares of the groups in r, cut to them, neighbors with the same position joined.
 func cut(all []share, r core.KeyGroupRange) []share {
 	var out []share

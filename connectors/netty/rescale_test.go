@@ -225,8 +225,9 @@ func TestPublisherChangesItsRecords(t *testing.T) {
 // to read each record once cannot, and is told why.
 func TestPublisherStartsAnew(t *testing.T) {
 	const records = 10_000
-	for _, delivery := range []netty.Delivery{netty.AtMostOnce, netty.AtLeastOnce, netty.ExactlyOnce} {
+	for _, delivery := range []netty.Delivery{netty.AtMostOnce, netty.AtLeastOnce, netty.ExactlyOnce, netty.ExactlyOnceCommitted} {
 		t.Run(string(delivery), func(t *testing.T) {
+			exactly := delivery == netty.ExactlyOnce || delivery == netty.ExactlyOnceCommitted
 			registry := operator.NewMemoryRegistry()
 			register := in(registry)
 			var again seen
@@ -238,7 +239,7 @@ func TestPublisherStartsAnew(t *testing.T) {
 			t.Cleanup(running.Wait)
 			running.Go(func() {
 				_, err := job.Execute(t.Context(), "subscriber", func(env *stream.Env) {
-					env.Parallelism(1).RestartStrategy(stream.NoRestart())
+					env.Parallelism(1).RestartStrategy(stream.FixedDelay(1<<30, time.Millisecond)) // the refusal is permanent
 					checkpoint(env, delivery)
 					read := stream.From(env, netty.Source[uint64]("numbers", netty.Deliver(delivery), netty.Register(register)))
 					stream.To(read, w.sink())
@@ -249,11 +250,11 @@ func TestPublisherStartsAnew(t *testing.T) {
 						return again.add(n)
 					})
 				})
-				if delivery != netty.ExactlyOnce && err != nil {
+				if !exactly && err != nil {
 					t.Errorf("subscriber: %v", err)
 				}
-				if delivery == netty.ExactlyOnce {
-					if err == nil || !strings.Contains(err.Error(), `topic "numbers" is published anew`) {
+				if exactly {
+					if err == nil || !strings.Contains(err.Error(), `topic "numbers": the publisher restarted without its state`) {
 						t.Errorf("the subscriber ended with %v", err)
 					}
 					stop()
@@ -265,11 +266,11 @@ func TestPublisherStartsAnew(t *testing.T) {
 			}
 			forget(t, registry)
 			anew.Store(true)
-			if err := publishAs(ctx, number, register, t.TempDir(), 1, records, never); err != nil && delivery != netty.ExactlyOnce {
+			if err := publishAs(ctx, number, register, t.TempDir(), 1, records, never); err != nil && !exactly {
 				t.Fatal(err)
 			}
 			running.Wait()
-			if delivery != netty.ExactlyOnce {
+			if !exactly {
 				if n := len(again.count); n < records {
 					t.Errorf("it has read %d records of the second run, want %d", n, records)
 				}
@@ -294,9 +295,14 @@ func in(r operator.Registry) netty.NewRegisterServerHandler {
 // forget does what the cluster does when a job has ended: what it registered goes.
 func forget(t *testing.T, r operator.Registry) {
 	t.Helper()
+	forgetTopic(t, r, "numbers")
+}
+
+func forgetTopic(t *testing.T, r operator.Registry, topic string) {
+	t.Helper()
 	var gone []operator.RegistryChange
 	seen := errors.New("it has seen all")
-	if err := r.Watch(t.Context(), "numbers", func(all []operator.RegistryEntry) error {
+	if err := r.Watch(t.Context(), topic, func(all []operator.RegistryEntry) error {
 		for _, e := range all {
 			gone = append(gone, operator.RegistryChange{Name: e.Name, Revision: e.Revision, Action: operator.RegistryDelete})
 		}

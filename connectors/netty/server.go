@@ -43,7 +43,10 @@ type NettyServer struct {
 	swept  int64        // bytes that were in memory after the last look at what nobody needs
 	users  atomic.Int64 // who may read entries without the lock
 
-	held atomic.Bool // the task must wait for room, or for subscribers
+	pressure pressure
+	// The task should write no more while held. It is then throttled, or stalled, which pauses the job's sources.
+	held, throttled, stalled atomic.Bool
+
 	// Counters for metrics.
 	dropped atomic.Int64 // subscribers that were given up
 }
@@ -71,6 +74,8 @@ type serverConfig struct {
 	patience    time.Time // until when nothing goes that there is memory for: whoever has come since the last checkpoint is not known, and comes back
 	wake        func()    // makes the task look whether it may go on, and whether it may end
 	metrics     operator.MetricGroup
+
+	requestCheckpoint func(after int64) // nil: the job takes no checkpoints
 }
 
 func newServer(ctx context.Context, cfg serverConfig, journals []*journal, subscribers []*subscriber) *NettyServer {
@@ -97,7 +102,9 @@ func newServer(ctx context.Context, cfg serverConfig, journals []*journal, subsc
 		}
 	}
 	s.metrics() // last: other goroutines ask at once, and what is above is written without the lock
-	s.held.Store(s.waitFor > 0)
+	s.mu.Lock()
+	s.measure()
+	s.unlock()
 	ctx, s.stop = context.WithCancel(ctx)
 	s.running.Go(func() { s.accept(ctx) }) // ends when close closes the listener
 	s.running.Go(func() { s.keepHouse(ctx) })
@@ -119,10 +126,7 @@ func (s *NettyServer) close() {
 	for _, j := range s.journals {
 		s.drop(j, j.last())
 	}
-	if s.spill != nil {
-		s.spill.release()
-		s.spill = nil
-	}
+	s.retireSpillFile()
 	s.blocks = blocks{}
 }
 
@@ -140,6 +144,9 @@ func (s *NettyServer) unlock() {
 func (s *NettyServer) drop(j *journal, n uint64) {
 	memory, disk, unused := j.drop(n)
 	s.memory, s.disk, s.unused = s.memory-memory, s.disk-disk, append(s.unused, unused...)
+	if s.disk == 0 && !s.spilling {
+		s.retireSpillFile()
+	}
 	s.reclaim()
 }
 
@@ -235,36 +242,6 @@ func (s *NettyServer) push() {
 	}
 }
 
-// measure decides whether the task must wait, and whether something has to go to disk. The lock is held.
-func (s *NettyServer) measure() {
-	held := s.waitFor > 0 || s.cfg.onSlow == Block && s.someoneReadsSlowly()
-	if s.memory > s.cfg.memory && !s.spilling && time.Now().After(s.retry) {
-		s.spilling = true
-		s.running.Go(s.spillAll) // ends when little enough is in memory, or the disk takes no more
-	}
-	if s.crowded() {
-		s.sweep() // history goes first
-	}
-	switch crowded := s.crowded(); {
-	case crowded && s.dropSlowest():
-		return // what that changes was looked at
-	case crowded && s.cfg.onSlow == Drop: // nobody is behind
-	case crowded, s.memory > 2*s.cfg.memory: // the disk is not as fast
-		held = true
-	}
-	if s.held.Swap(held) && !held {
-		s.cfg.wake()
-	}
-}
-
-// crowded tells whether more is kept than there is room for, be it that the disk takes nothing. The lock is held.
-func (s *NettyServer) crowded() bool {
-	return s.memory+s.disk > s.cfg.memory+s.cfg.disk || s.memory > 2*s.cfg.memory && time.Now().Before(s.retry)
-}
-
-// behindMost is how far a subscriber that is connected may be behind, in bytes, before the publisher waits for it.
-const behindMost = 1 << 20
-
 // slows are the answers to slow subscribers, from the one that does most for them.
 var slows = []Slow{Block, Spill, Drop}
 
@@ -272,21 +249,6 @@ var slows = []Slow{Block, Spill, Drop}
 func (s *NettyServer) slow(x *subscriber) Slow {
 	return slows[max(slices.Index(slows, s.cfg.onSlow), slices.Index(slows, x.OnSlow))]
 }
-
-// someoneReadsSlowly tells whether a subscriber that is connected, and to be waited for, has not taken what it could have. The lock is held.
-func (s *NettyServer) someoneReadsSlowly() bool {
-	j := s.journals[0]
-	for _, h := range s.handlers {
-		next := max(h.cursors[0].next, j.dropped) // of who was given up, and has not gone yet, nothing is kept
-		if next < j.end() && h.hello.Delivery != ExactlyOnceCommitted && j.total-j.at(next).begin > behindMost && s.slow(h.sub) == Block {
-			return true
-		}
-	}
-	return false
-}
-
-// full tells whether the task must not write more.
-func (s *NettyServer) full() bool { return s.held.Load() }
 
 // needs is the number up to which a subscriber has no use for the records of a journal. The lock is held.
 func (x *subscriber) needs(j *journal) uint64 {
@@ -338,6 +300,8 @@ func (s *NettyServer) sweep() {
 // retained is the number up to which entries go, when nobody needs those up to n any more.
 func (s *NettyServer) retained(j *journal, n uint64, now time.Time) uint64 {
 	switch {
+	case s.waitFor > 0: // records that were in flight, for the first subscribers
+		return j.gone
 	case s.crowded():
 		return n
 	case now.Before(s.cfg.patience) && s.memory <= s.cfg.memory: // nothing goes to disk for somebody who may not come
@@ -356,15 +320,19 @@ func (s *NettyServer) retained(j *journal, n uint64, now time.Time) uint64 {
 	return min(n, j.entries[first-1].last())
 }
 
-// dropSlowest gives up the subscriber that holds back the most, if that one may be: to give up another makes no room. The lock is held.
-func (s *NettyServer) dropSlowest() bool {
-	var slowest *subscriber
-	most := 0.0
+// slowest returns the subscriber for which the most records are kept, nil if none are. The lock is held.
+func (s *NettyServer) slowest() (slowest *subscriber, most float64) {
 	for _, x := range s.subscribers {
 		if behind := s.behind(x.needs); behind > most || behind == most && slowest != nil && s.slow(x) != Drop {
 			slowest, most = x, behind
 		}
 	}
+	return slowest, most
+}
+
+// dropSlowest drops the slowest subscriber if its policy allows that: dropping another frees nothing. The lock is held.
+func (s *NettyServer) dropSlowest() bool {
+	slowest, most := s.slowest()
 	if slowest == nil || s.slow(slowest) != Drop {
 		return false
 	}
@@ -409,6 +377,7 @@ func (s *NettyServer) keepHouse(ctx context.Context) {
 					s.giveUp(x, fmt.Sprintf("it has been away for more than %s (%s)", s.cfg.timeout, keyTimeout))
 				}
 			}
+			s.beatPressure()
 			s.trim()
 			if beats%trimAfter == 0 {
 				s.blocks.trim()
@@ -450,7 +419,7 @@ func (s *NettyServer) inputEnded() bool {
 func (s *NettyServer) finished() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.subscribers) == 0 && (s.served || !time.Now().Before(s.cfg.patience))
+	return len(s.subscribers) == 0 && s.waitFor == 0 && (s.served || !time.Now().Before(s.cfg.patience))
 }
 
 // snapshot cuts the journals for a checkpoint and returns what it has to have. See stored for unbroken.
@@ -462,9 +431,11 @@ func (s *NettyServer) snapshot(checkpoint, unbroken int64) *serverSnapshot {
 			s.departures[i].since = checkpoint
 		}
 	}
-	early := func(h *NettyServerHandler) bool { return h.hello.Delivery != ExactlyOnceCommitted }
+	p := &s.pressure
+	awaited := p.requested || p.full || !s.connected(AtMostOnce, AtLeastOnce, ExactlyOnce)
+	p.requested, p.barrier, p.barrierAt = false, checkpoint, s.journals[0].total
 	s.users.Add(1)
-	out := &serverSnapshot{users: &s.users, waits: s.waitFor > 0, awaited: !slices.ContainsFunc(s.handlers, early), schema: s.cfg.schema}
+	out := &serverSnapshot{users: &s.users, waits: s.waitFor > 0, awaited: awaited, schema: s.cfg.schema}
 	for _, x := range s.subscribers {
 		if x.Delivery.keeps() {
 			out.subscribers = append(out.subscribers, s.stored(x, checkpoint, unbroken))
@@ -474,7 +445,7 @@ func (s *NettyServer) snapshot(checkpoint, unbroken int64) *serverSnapshot {
 	for _, j := range s.journals {
 		j.mark(checkpoint)
 		need := j.latest() // the end of the input is always in the checkpoint
-		if time.Now().Before(s.cfg.patience) {
+		if s.waitFor > 0 || time.Now().Before(s.cfg.patience) {
 			need = min(need, j.gone) // whoever is to come back may find the next attempt
 		}
 		for _, x := range out.subscribers {

@@ -35,6 +35,7 @@ type NettyServerHandler struct {
 	// The lock of the server guards these.
 	cursors []cursor // by gate
 	markers []marker
+	askedAt int64 // bytes of all journals that were acknowledged, or sent before the last request for that
 
 	writing sync.Mutex // guards conn for writing, and these
 	out     []outgoing
@@ -83,6 +84,7 @@ type outgoing struct {
 	share int
 
 	line      bool
+	ask       bool // for an acknowledgement
 	to, final uint64
 	epoch     int64
 
@@ -174,6 +176,9 @@ func (h *NettyServerHandler) listen(r io.Reader) error {
 		case frame.Credit:
 			if f.Arg > 0 && h.credit.Add(int64(min(f.Arg, window))) > 0 {
 				h.signal()
+			}
+			if f.Seq == checkpointSoon {
+				h.server.checkpointWanted()
 			}
 		case frame.Acknowledge:
 			var all []shares
@@ -316,9 +321,9 @@ func (h *NettyServerHandler) gather(most int) (more bool) {
 	defer s.mu.Unlock()
 	s.users.Add(1)
 	size := 0
-	now := time.Now()
-	dueBeat := now.Sub(h.beatAt) >= beat
-	older := false // something of an older stream is left: the client takes nothing newer before it has that, and gives no credit for it
+	// Nothing is sent before all awaited subscribers are there, or while something of an older stream is left: the
+	// client takes nothing newer before it has that, and gives no credit for it.
+	older := s.waitFor > 0
 	for gate, j := range slices.Backward(s.journals) {
 		c := &h.cursors[gate]
 		c.next = max(c.next, j.dropped)
@@ -327,11 +332,8 @@ func (h *NettyServerHandler) gather(most int) (more bool) {
 			if h.hello.Delivery == ExactlyOnceCommitted && e.last() > j.final {
 				break // the task says when that moves
 			}
-			if size >= most {
-				if s.held.Load() {
-					s.measure()
-				}
-				return true
+			if more = size >= most; more {
+				break
 			}
 			if h.credit.Load() <= 0 {
 				break // the client says when there is more
@@ -359,20 +361,31 @@ func (h *NettyServerHandler) gather(most int) (more bool) {
 			h.out = append(h.out, outgoing{latency: h.markers[0].m})
 			h.markers = h.markers[1:]
 		}
-		if to := c.sent(j); j.final != c.final || dueBeat {
-			c.final = j.final
-			h.out = append(h.out, outgoing{gate: gate, line: true, to: to, final: j.final, epoch: j.epoch(to)})
-		}
 	}
-	if dueBeat {
-		h.beatAt = now
-	}
+	h.gatherLines(!more)
 	if !h.hello.Delivery.keeps() && s.memory > s.cfg.memory/8 {
 		s.trim() // nobody acknowledges
 	} else if s.held.Load() {
 		s.measure()
 	}
-	return false
+	return more
+}
+
+// gatherLines adds the Lines that are due. writing and the lock of the server are held.
+func (h *NettyServerHandler) gatherLines(caughtUp bool) {
+	now := time.Now()
+	dueBeat := now.Sub(h.beatAt) >= beat
+	if dueBeat {
+		h.beatAt = now
+	}
+	ask := h.wantsAcknowledgement(caughtUp, dueBeat)
+	for gate, j := range slices.Backward(h.server.journals) {
+		if c := &h.cursors[gate]; j.final != c.final || dueBeat || ask {
+			to := c.sent(j)
+			c.final = j.final
+			h.out = append(h.out, outgoing{gate: gate, line: true, ask: ask, to: to, final: j.final, epoch: j.epoch(to)})
+		}
+	}
 }
 
 // encode puts what gather found into buf.
@@ -381,7 +394,11 @@ func (h *NettyServerHandler) encode() (err error) {
 	for i := range h.out {
 		o := &h.out[i]
 		if o.line {
-			h.buf = frame.Append(h.buf, frame.Header{Kind: frame.Line, Gate: uint32(o.gate), Seq: o.to, Arg: o.final, Epoch: uint64(o.epoch)}, nil)
+			line := frame.Header{Kind: frame.Line, Gate: uint32(o.gate), Seq: o.to, Arg: o.final, Epoch: uint64(o.epoch)}
+			if o.ask {
+				line.Channel = acknowledgeSoon
+			}
+			h.buf = frame.Append(h.buf, line, nil)
 			continue
 		}
 		if o.latency != nil {

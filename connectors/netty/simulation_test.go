@@ -31,6 +31,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/flowcontrol"
 	"github.com/flink-go/flink-go/internal/simtest"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
@@ -76,6 +77,7 @@ var shapes = [][][]int{
 
 func simulate(t *testing.T, seed uint64) {
 	w := newSimWorld(t, seed)
+	w.tight, w.lazy = seed%3 == 0, seed%6 == 0
 	delivery := netty.ExactlyOnce
 	switch w.draw(8) {
 	case 0, 1:
@@ -103,6 +105,10 @@ func simulate(t *testing.T, seed uint64) {
 			}
 			j.crash(errCrash)
 		}
+	}
+	if seed%5 == 0 && delivery != netty.AtLeastOnce {
+		w.endWithAManualRestart()
+		return
 	}
 	w.end()
 }
@@ -286,8 +292,12 @@ type simWorld struct {
 	jobs    []*simJob
 	missing netty.Option   // of all sources; nil: they need all records
 	name    string         // of all sources; "": each job has its own
+	tight   bool           // the buffers of sinks hold a few records
+	lazy    bool           // after the first few, checkpoints are taken on request only
 	over    chan struct{}  // closed when all jobs have ended
 	beside  sync.WaitGroup // what goes on beside tasks
+
+	disturbed atomic.Bool // a job was restarted manually, so others may fail for good
 
 	mu        sync.Mutex
 	registry  operator.Registry
@@ -496,6 +506,10 @@ type simJob struct {
 	keeps    bool      // it takes no checkpoints
 
 	refused atomic.Bool // another job has its name
+
+	finals   []*simCheckpoint // all that were final
+	manually func()           // prepares the next attempt as that of a new job; nil: it is none
+	failure  error            // that has ended the job for good
 }
 
 type simCheckpoint struct {
@@ -611,6 +625,10 @@ func (j *simJob) run() {
 	for {
 		ctx, kill := context.WithCancelCause(j.ctx)
 		j.mu.Lock()
+		if j.manually != nil {
+			j.manually()
+			j.manually = nil
+		}
 		j.kill, j.settled = kill, map[core.OperatorID]int64{}
 		var from *simCheckpoint
 		unsettled := int64(0)
@@ -636,7 +654,7 @@ func (j *simJob) run() {
 		}
 		task.close()
 		kill(nil)
-		if done || j.refused.Load() || errors.Is(context.Cause(ctx), errOverTime) {
+		if done || j.refused.Load() || j.failed() != nil || errors.Is(context.Cause(ctx), errOverTime) {
 			j.mu.Lock()
 			j.kill = nil
 			j.mu.Unlock()
@@ -680,7 +698,7 @@ func (j *simJob) settle() {
 		return
 	}
 	id := j.complete[last].id
-	j.final = id
+	j.final, j.finals = id, append(j.finals, j.complete[last])
 	j.complete = slices.Clone(j.complete[last:])
 	j.say("job %d: checkpoint %d is final", j.index, id)
 	if j.draw(5) > 0 { // a notice may be lost
@@ -726,12 +744,15 @@ type simTask struct {
 	wake    chan struct{}
 	idlers  []func()
 	full    []func() bool
+	hurried bool     // a checkpoint was requested
+	settle  []func() // see flowcontrol.Task.OnSettleRequest
 	opened  []operator.Lifecycle
 	all     []operator.Instance
 	subtask []int // of each
 	width   int   // of the sink that publishes
 	attempt uint64
 	begins  int64 // its first checkpoint
+	taken   int   // checkpoints
 
 	mu   sync.Mutex
 	todo []func()
@@ -754,14 +775,23 @@ func (k *simTask) Fail(err error) {
 	case k.ctx.Err() != nil:
 	case k.job.name != "" && strings.Contains(err.Error(), "a name is used by one job at a time"):
 		k.job.refused.Store(true)
+	case stream.IsPermanent(err) && k.job.disturbed.Load():
+		k.job.mu.Lock()
+		k.job.failure = err
+		k.job.mu.Unlock()
 	default:
 		k.job.t.Errorf("job %d: %v", k.job.index, err)
+		k.job.crash(errOverTime)
 	}
 	runtime.Goexit()
 }
 func (k *simTask) SendEvent(op core.OperatorID, payload []byte) { k.job.event(k, op, payload) }
 func (k *simTask) OnIdle(fn func())                             { k.idlers = append(k.idlers, fn) }
 func (k *simTask) Throttle(full func() bool)                    { k.full = append(k.full, full) }
+func (k *simTask) FlowControl() flowcontrol.Task                { return k }
+func (k *simTask) PauseSources(full func() bool)                { k.Throttle(full) }
+func (k *simTask) OnSettleRequest(fn func())                    { k.settle = append(k.settle, fn) }
+func (k *simTask) RequestCheckpoint(int64)                      { k.Run(func() { k.hurried = true }) }
 func (k *simTask) Yield()                                       { panic("nothing yields here") }
 func (k *simTask) Metrics(core.OperatorID) operator.MetricGroup { return operator.Unmeasured{} }
 func (k *simTask) Accumulate(_ string, a operator.Accumulator) (operator.Accumulator, error) {
@@ -810,6 +840,9 @@ func (k *simTask) run(from *simCheckpoint, unsettled int64, attempt int) bool {
 				Attempt: core.ExecutionAttemptID{Attempt: attempt}, Log: k.job.logger(), Task: k, Checkpointing: true,
 				Pipelines: &operator.Pipelines{Registry: k.job.topics(), Listen: k.job.listen, Dial: k.job.dial},
 			}
+			if k.job.tight {
+				ctx.Pipelines.Settings = map[string]string{"nettyconnector.buffer.memory": "1000", "nettyconnector.buffer.disk": "0"}
+			}
 			if from != nil {
 				state := from.state
 				if !publishes {
@@ -842,9 +875,16 @@ func (k *simTask) loop() bool {
 	for {
 		k.act()
 		rests, keeps := k.job.resting()
-		if !time.Now().Before(checkpoint) {
-			if !keeps {
+		if hurried := k.hurried; hurried || !time.Now().Before(checkpoint) {
+			k.hurried = false
+			idle := k.job.lazy && !hurried && k.taken >= 3 && slices.Contains(over, false)
+			if !keeps && !idle {
 				k.checkpoint()
+			}
+			if hurried {
+				for _, fn := range k.settle {
+					fn()
+				}
 			}
 			begin()
 		}
@@ -915,6 +955,7 @@ func (k *simTask) checkpoint() {
 	k.job.mu.Lock()
 	id := k.job.next
 	k.job.next++
+	k.taken++
 	k.job.mu.Unlock()
 	all := make([]*snapshot.Memory, k.width)
 	for i := range all {

@@ -32,7 +32,7 @@ func KeyedSink[T any, K comparable](topic string, key func(T) K, opts ...Option)
 	name := fmt.Sprintf("%T", *new(K))
 	return func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
 		if err != nil {
-			return nil, fmt.Errorf("key of topic %q: %w", topic, err)
+			return nil, permanent("key of topic %q: %w", topic, err)
 		}
 		groups := ctx.MaxParallelism()
 		group := func(v *T) uint32 {
@@ -47,7 +47,7 @@ func newSink[T any](topic, key string, group func(*T) uint32, opts []Option) str
 	o := newOptions(opts)
 	return func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
 		if f := o.faults(topic, forSink); len(f) > 0 {
-			return nil, errors.New(strings.Join(f, "; "))
+			return nil, stream.Permanent(errors.New(strings.Join(f, "; ")))
 		}
 		return stream.RichSink(&NettySink[T]{topic: topic, o: o, key: key, group: group})(ctx)
 	}
@@ -100,14 +100,14 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 		}
 	}
 	if s.delivery.keeps() && !ctx.Checkpointing() {
-		return fmt.Errorf("topic %q: delivery %s needs checkpoints, and this job takes none: set their interval, or let the sink deliver %s", s.topic, s.delivery, AtMostOnce)
+		return permanent("topic %q: delivery %s needs checkpoints, and this job takes none: set their interval, or let the sink deliver %s", s.topic, s.delivery, AtMostOnce)
 	}
 	if s.codec, err = codec.For[T](); err != nil {
-		return fmt.Errorf("records of topic %q: %w", s.topic, err)
+		return permanent("records of topic %q: %w", s.topic, err)
 	}
 	schema, err := codec.SchemaOf[T]()
 	if err != nil {
-		return fmt.Errorf("records of topic %q: %w", s.topic, err)
+		return permanent("records of topic %q: %w", s.topic, err)
 	}
 	described, err := json.Marshal(schema)
 	if err != nil {
@@ -115,13 +115,13 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 	}
 	conf, err := readSettings(ctx)
 	if err != nil {
-		return err
+		return stream.Permanent(err)
 	}
 	if s.o.keepBytes >= conf.memory+conf.disk {
-		return fmt.Errorf("topic %q: netty.Keep(%d, ...) needs more room than %s and %s give, which are %d bytes together: keep less, or raise them",
+		return permanent("topic %q: netty.Keep(%d, ...) needs more room than %s and %s give, which are %d bytes together: keep less, or raise them",
 			s.topic, s.o.keepBytes, keyMemory, keyDisk, conf.memory+conf.disk)
 	}
-	before, err := s.restore(schema, conf.memory/2)
+	before, err := s.restore(schema, max(conf.memory/2, 2*conf.memory-conf.disk))
 	if err != nil {
 		return fmt.Errorf("restore topic %q: %w", s.topic, err)
 	}
@@ -163,14 +163,19 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 	if _, again := ctx.RestoredCheckpoint(); s.delivery.keeps() && (again || ctx.Attempt() > 0) {
 		patience = time.Now().Add(comeBack)
 	}
+	var requestCheckpoint func(after int64)
+	if s.delivery.keeps() {
+		requestCheckpoint = ctx.RequestCheckpoint
+	}
 	s.server = newServer(ctx.Context(), serverConfig{
 		topic: s.topic, job: ctx.JobID(), subtask: ctx.SubtaskIndex(), parallelism: ctx.Parallelism(), generation: generation, groups: ctx.MaxParallelism(), delivery: s.delivery,
 		schema: described, listener: listener, log: ctx.Log(), memory: conf.memory, disk: conf.disk, timeout: conf.timeout, onSlow: s.o.onSlow,
 		keepBytes: s.o.keepBytes, keepFor: s.o.keepFor, waitFor: wait, patience: patience, wake: func() { ctx.Run(func() {}) },
-		metrics: ctx.Metrics().Group("pipeline", "").Group("topic", s.topic),
+		metrics: ctx.Metrics().Group("pipeline", "").Group("topic", s.topic), requestCheckpoint: requestCheckpoint,
 	}, before.journals, before.subscribers)
 	s.remove = ctx.Pipelines().Sinks.Add(s.topic, s.server.dismiss)
-	ctx.Throttle(s.server.full)
+	ctx.Throttle(s.server.throttled.Load)
+	ctx.PauseSources(s.server.stalled.Load)
 	s.begin()
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 type serverSnapshot struct {
 	users       *atomic.Int64 // see NettyServer
 	waits       bool          // the first subscribers have not come
-	awaited     bool          // all who are connected read only what is final
+	awaited     bool          // records wait for this checkpoint
 	schema      []byte
 	streams     []streamSnapshot
 	subscribers []*subscriber

@@ -64,11 +64,15 @@ type NettySource[T any] struct {
 	groups   int                          // that its records have, 0: not known
 	gone     map[streamID]bool            // of subtasks that have ended, and that nobody serves any more
 	whole    bool                         // streams are all that the publisher has: each of its subtasks has been connected, or has ended
+	unsure   bool                         // the publisher may have lost its state: nothing is read until whole
 	later    []inbound                    // frames of streams that begin when older ones have ended
 	waiting  int64                        // the oldest era of those
 	open     int64                        // an era before which all streams have ended
 	mark     int64                        // what was said
 	resting  bool
+
+	requested time.Time // a checkpoint; zero if one has begun since
+	askAgain  time.Time // for the checkpoint at the end of the input
 
 	pending int64     // the checkpoint that Position is called for
 	ended   bool      // nothing more will come
@@ -85,6 +89,9 @@ type reading struct {
 	Ended  bool     `json:"ended,omitempty"` // the publisher's input has ended
 	Mark   int64    `json:"mark"`
 	Idle   bool     `json:"idle,omitempty"`
+	// Unread says that the position is where the subscriber joined, beyond the final line. A failure of the publisher
+	// may invalidate it although ExactlyOnceCommitted has read nothing that was not final.
+	Unread bool `json:"unread,omitempty"`
 
 	// Of this connection, 0: not known:
 	epoch int64 // the publisher's checkpoint after which it sent what was read last
@@ -130,7 +137,7 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 		}
 	}
 	if s.delivery.keeps() && !ctx.Checkpointing() {
-		return nil, fmt.Errorf("delivery %s needs checkpoints, and this job takes none: set their interval, or let the source deliver %s", s.delivery, AtMostOnce)
+		return nil, permanent("delivery %s needs checkpoints, and this job takes none: set their interval, or let the source deliver %s", s.delivery, AtMostOnce)
 	}
 	name := o.name
 	if name == "" {
@@ -142,7 +149,7 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 	}
 	conf, err := readSettings(ctx)
 	if err != nil {
-		return nil, err
+		return nil, stream.Permanent(err)
 	}
 	s.handler = ReadOnly(o.register(ctx))
 	run, stop := context.WithCancel(ctx.Context())
@@ -161,10 +168,18 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 	if s.delivery.keeps() && s.delivery != ExactlyOnceCommitted && ctx.SubtaskIndex() == 0 { // that one hears of a checkpoint only when it is complete
 		s.in.began = ctx.UpstreamCheckpoint
 	}
+	s.in.review = func() {
+		ctx.Run(func() {
+			if err := s.review(); err != nil {
+				ctx.Fail(err)
+			}
+		})
+	}
+	ctx.OnSettleRequest(s.hurryPublishers)
 	if !codec.Aliases[T]() {
 		s.in.spare = newSpares()
 	}
-	s.in.safe = s.safe
+	s.in.safe, s.unsure = s.safe, s.delivery.exactly() && len(s.streams) > 0
 	s.in.resume(ctx.FinalCheckpoint())
 	if s.in.isSafe() || len(s.streams) > 0 {
 		s.in.enter() // it comes to say goodbye, each publisher for itself, or had the name before
@@ -198,7 +213,7 @@ func (s *NettySource[T]) restore() (before checkpoints, err error) {
 			return nil, fmt.Errorf("restore position in topic %q: %w", s.topic, err)
 		}
 		if p.Format != positionFormat {
-			return nil, fmt.Errorf("restore position in topic %q: it has format %d, this release reads format %d", s.topic, p.Format, positionFormat)
+			return nil, permanent("restore position in topic %q: it has format %d, this release reads format %d", s.topic, p.Format, positionFormat)
 		}
 		ended, safe, s.groups = ended && p.Ended, safe && p.Safe, max(s.groups, p.Groups)
 		for _, r := range p.Streams {
@@ -207,7 +222,7 @@ func (s *NettySource[T]) restore() (before checkpoints, err error) {
 			}
 			if have := s.streams[r.ID]; have != nil {
 				have.Shares, have.Mark = append(have.Shares, r.Shares...), min(have.Mark, r.Mark)
-				have.Idle, have.Ended = have.Idle && r.Idle, have.Ended && r.Ended
+				have.Idle, have.Ended, have.Unread = have.Idle && r.Idle, have.Ended && r.Ended, have.Unread && r.Unread
 				continue
 			}
 			s.streams[r.ID] = &r
@@ -252,7 +267,7 @@ func (s *NettySource[T]) watch(ctx context.Context) {
 	looked := sync.OnceFunc(s.in.ends)
 	err := s.handler.Watch(ctx, s.topic, func(p Publisher, ok bool) {
 		defer looked()
-		if s.in.topic(ok, p.Secret); !ok {
+		if s.in.topic(&p, ok); !ok {
 			return // it may come back; clients go on trying
 		}
 		ended := map[streamID]StreamEnd{}
@@ -367,18 +382,18 @@ func (s *NettySource[T]) turn() (int64, stream.Status, error) {
 // read takes one item.
 func (s *NettySource[T]) read(i *inbound) (int64, stream.Status, error) {
 	if i.welcome != nil {
-		s.in.reportLosses(s.ctx)
-		return 0, stream.Record, s.connected(i)
+		return 0, stream.Record, s.change(i)
 	}
 	if i.latency != nil {
 		s.ctx.ForwardLatency(i.latency)
 		return 0, stream.Record, nil
 	}
 	if i.gone != nil {
-		s.in.reportLosses(s.ctx)
-		if err := s.without(i.gone); err != nil {
+		if err := s.change(i); err != nil {
 			return 0, stream.Record, err
 		}
+	}
+	if i.from == nil {
 		ts, status := s.time()
 		return ts, status, nil
 	}
@@ -399,10 +414,13 @@ func (s *NettySource[T]) read(i *inbound) (int64, stream.Status, error) {
 		if least(served.Shares) < least(r.Shares) { // some come again, the end among them
 			r.Ended, s.ended = false, false
 		}
+		joins := r.Unread || len(r.Shares) == 0 || served.Missing != nil
 		r.Shares, s.open = slices.Clone(served.Shares), 0
+		r.Unread = s.delivery == ExactlyOnceCommitted && joins && beyond(r.Shares, served.Final)
 		return 0, stream.Record, nil
 	}
 	defer i.from.consumed(&i.head)
+	r.Unread = r.Unread && i.head.Kind == frame.Line && beyond(r.Shares, i.head.Arg)
 	number := i.head.Seq
 	switch i.head.Kind { //nolint:exhaustive // no others are handed over
 	case frame.Data:
@@ -426,6 +444,7 @@ func (s *NettySource[T]) read(i *inbound) (int64, stream.Status, error) {
 		return 0, stream.Record, s.skip(had)
 	case frame.Line:
 		r.pass(&i.head, i.from.welcome.Generation)
+		s.answerRequest(&i.head)
 	case frame.Watermark:
 		r.pass(&i.head, i.from.welcome.Generation)
 		if mark := int64(i.head.Arg); mark != operator.MaxWatermark { // of a publisher of an earlier release that was drained: it may come back
@@ -486,6 +505,9 @@ func (s *NettySource[T]) skip(n uint64) error {
 // early tells whether the streams of an era have to wait: until those of an earlier parallelism of the publisher have ended, so that records of a
 // key stay in their order.
 func (s *NettySource[T]) early(era int64) bool {
+	if s.unsure {
+		return true // the subtasks that are not connected may show that these records were read before
+	}
 	if era <= s.open {
 		return false
 	}
@@ -540,7 +562,11 @@ func (s *NettySource[T]) connected(i *inbound) error {
 	i.from.codecs = make([]any, len(w.Streams))
 	s.all, s.groups = w.Parallelism, w.Groups
 	for h := range s.handlers {
-		if h.welcome.Streams[0].ID.Subtask == w.Streams[0].ID.Subtask {
+		switch {
+		case h.welcome.job != w.job:
+			delete(s.handlers, h)
+			s.unsure = s.delivery.exactly()
+		case h.welcome.Streams[0].ID.Subtask == w.Streams[0].ID.Subtask:
 			delete(s.handlers, h) // this one is in its place
 		}
 	}
@@ -599,8 +625,10 @@ type findings struct {
 
 // compare looks whether what was read of a stream holds.
 func (s *NettySource[T]) compare(f *findings, r *reading, with []generation) {
-	f.void = f.void || !hold(with, r.Shares)
-	if slices.ContainsFunc(s.firm, func(at shares) bool { return at.ID == r.ID && !hold(with, at.Shares) }) {
+	void := !r.Unread && !hold(with, r.Shares)
+	f.void = f.void || void
+	firm := slices.ContainsFunc(s.firm, func(at shares) bool { return at.ID == r.ID && !hold(with, at.Shares) })
+	if s.delivery == ExactlyOnce && firm || s.delivery == ExactlyOnceCommitted && void {
 		f.anew = append(f.anew, r.ID)
 	}
 }
@@ -609,6 +637,7 @@ func (s *NettySource[T]) compare(f *findings, r *reading, with []generation) {
 func (s *NettySource[T]) conclude(w *welcome, f *findings) error {
 	served, all := s.served(w)
 	if s.whole, s.open = all, 0; all {
+		s.unsure = false
 		maps.DeleteFunc(s.streams, func(id streamID, r *reading) bool {
 			if served[id] {
 				return false
@@ -622,14 +651,13 @@ func (s *NettySource[T]) conclude(w *welcome, f *findings) error {
 		})
 	}
 	switch {
-	case s.delivery != ExactlyOnce || !f.void || s.in.isSafe(): // a publisher that is rescaled after its end says that anew
+	case !s.delivery.exactly() || !f.void || s.in.isSafe(): // a publisher that is rescaled after its end says that anew
 	case len(f.anew) == 0:
 		to := s.in.holding()
-		s.ctx.Log().Warn("the publisher failed and has taken records back that this job has read", "topic", s.topic, "goesBackTo", to)
+		s.ctx.Log().Warn("the publisher rolled back past records that this job has read", "topic", s.topic, "rollBackTo", to)
 		s.ctx.GoBack(to)
 	case s.in.hello.OnMissing == FailOnMissing:
-		return fmt.Errorf("topic %q is published anew, not from the checkpoint of the run that this job has read: start the publisher from its savepoint, or this job anew, or let the source go on by netty.OnMissing or %s",
-			s.topic, keyMissing)
+		return errRestarted(s.topic)
 	default:
 		s.ctx.ReportMissing(0, fmt.Errorf("topic %q: the publisher restarted without its state", s.topic))
 		s.firm = slices.DeleteFunc(s.firm, func(at shares) bool { return slices.Contains(f.anew, at.ID) })
@@ -653,7 +681,7 @@ func (s *NettySource[T]) understand(schema string) (codec.Reader[T], error) {
 	}
 	c, err := codec.ReaderFor[T](&was)
 	if err != nil {
-		return nil, fmt.Errorf("records of topic %q cannot be read as %T: %w", s.topic, *new(T), err)
+		return nil, permanent("records of topic %q cannot be read as %T: %w", s.topic, *new(T), err)
 	}
 	return c, nil
 }
@@ -708,7 +736,11 @@ func (s *NettySource[T]) complete() bool {
 // finish ends the source, when publishers know that they need not keep anything for it any more.
 func (s *NettySource[T]) finish() stream.Status {
 	if s.delivery.keeps() && !s.in.isSafe() {
-		return stream.Idle // until a checkpoint is complete that has the end
+		if now := s.ctx.Now(); !now.Before(s.askAgain) { // for a final checkpoint that has the end
+			s.askAgain = now.Add(beat)
+			s.ctx.RequestCheckpoint(s.pending)
+		}
+		return stream.IdleUntil(s.askAgain)
 	}
 	if s.leaving.IsZero() {
 		s.leaving = s.ctx.Now().Add(goodbye)
@@ -724,7 +756,7 @@ func (s *NettySource[T]) finish() stream.Status {
 }
 
 // Taken implements stream.ProvisionalReader.
-func (s *NettySource[T]) Taken(checkpoint int64) { s.pending = checkpoint }
+func (s *NettySource[T]) Taken(checkpoint int64) { s.pending, s.requested = checkpoint, time.Time{} }
 
 // Position implements stream.Positioner.
 func (s *NettySource[T]) Position() ([]byte, error) {

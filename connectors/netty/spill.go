@@ -15,8 +15,22 @@ type spillFile struct {
 	refs atomic.Int64 // entries and checkpoints that need it, and whoever writes
 }
 
-// spillSize is when the next file begins: a file is freed when nobody needs any of it.
+// spillSize is the largest size at which the next file begins. A file is freed only when none of it is needed.
 const spillSize = 64 << 20
+
+// spillSize keeps the acknowledged part of the oldest file small compared with the limit.
+func (s *NettyServer) spillSize() int64 { return min(max(s.cfg.disk/16, 256<<10), spillSize) }
+
+// maySpill reports whether the disk is below its limit, or must take records that were in flight. The lock is held.
+func (s *NettyServer) maySpill() bool { return s.disk < s.cfg.disk || s.memory > 2*s.cfg.memory }
+
+// retireSpillFile stops appending to the current file, so that it is freed with its last entry. The lock is held.
+func (s *NettyServer) retireSpillFile() {
+	if s.spill != nil && s.spill.done() {
+		s.unused = append(s.unused, s.spill)
+	}
+	s.spill = nil
+}
 
 func newSpillFile(dir string) (*spillFile, error) {
 	f, err := os.CreateTemp(dir, "pipeline-*")
@@ -76,15 +90,13 @@ func (s *NettyServer) spillAll() {
 	s.mu.Lock()
 	defer s.unlock()
 	var err error
-	for err == nil && s.memory > s.cfg.memory/2 {
+	for err == nil && s.memory > s.cfg.memory/2 && s.maySpill() {
 		j, index := s.oldestInMemory()
 		if j == nil {
 			break
 		}
-		if s.spill == nil || s.spill.size >= spillSize {
-			if s.spill != nil && s.spill.done() {
-				s.unused = append(s.unused, s.spill)
-			}
+		if s.spill == nil || s.spill.size >= s.spillSize() {
+			s.retireSpillFile()
 			if s.spill, err = newSpillFile(s.cfg.dir); err != nil {
 				break
 			}
@@ -107,6 +119,9 @@ func (s *NettyServer) spillAll() {
 		s.reclaim()
 	}
 	s.spilling = false
+	if err != nil || s.disk == 0 {
+		s.retireSpillFile() // on a full disk, its acknowledged entries may be what takes the space
+	}
 	if err != nil {
 		if time.Since(s.retry) > time.Minute { // not each time
 			s.cfg.log.Error("subscribers are behind, and what they have not read does not fit on disk; it is tried again and again", "topic", s.cfg.topic, "reason", err)

@@ -130,6 +130,7 @@ func (s *NettyServer) subscribe(h *NettyServerHandler) (welcome, error) {
 	s.handlers = append(slices.Clone(s.handlers), h)
 	if s.waitFor > 0 && len(s.subscribers) >= s.waitFor && !slices.ContainsFunc(slices.Collect(maps.Values(s.subscribers)), func(x *subscriber) bool { return len(x.connected) < x.Parallelism }) {
 		s.waitFor = 0
+		s.signalAll()
 		s.measure()
 	}
 	return out, nil
@@ -168,14 +169,18 @@ func (s *NettyServer) position(x *subscriber, in *hello, j *journal, fresh bool,
 	}
 	for i := range at {
 		p := &at[i]
+		read := p.Number
 		p.Number = holdsTo(j.generations, p) // the client compares, and goes back if it has to
 		if p.Number >= j.gone {
 			continue
 		}
 		to, ok := s.skip(in, j)
-		if !ok {
-			return nil, nil, fmt.Errorf("records %d to %d of subtask %d of topic %q are not kept any more: let the source skip them by netty.OnMissing or %s, or start the job anew",
-				p.Number+1, j.gone, j.id.Subtask, s.cfg.topic, keyMissing)
+		switch {
+		case ok:
+		case in.Delivery.exactly() && p.Number < read:
+			return nil, nil, errRestarted(s.cfg.topic)
+		default:
+			return nil, nil, errNotRetained(fmt.Sprintf("records %d to %d", p.Number+1, j.gone), j.id.Subtask, s.cfg.topic)
 		}
 		if missing == nil {
 			missing = &gap{p.Number + 1, to}
@@ -335,6 +340,7 @@ func (s *NettyServer) readAll(h *NettyServerHandler) {
 	s.trim()
 	if s.cfg.delivery.keeps() {
 		s.departures = append(s.departures, departure{handler: h})
+		s.requestCheckpoint()
 	} else {
 		s.farewell(h)
 	}

@@ -15,9 +15,10 @@ import (
 //
 //	server  Data, Watermark, Idle, End   entries of a log, see journal. Gate is the stream, Channel the share, Seq the number of the first record.
 //	        Line                         all for this client up to number Seq was sent before; Arg is the final line. Also a sign of life.
+//	                                     Channel may be acknowledgeSoon.
 //	        Latency                      a latency marker (docs/design/latency.md).
 //	        Close                        the server has heard that the client wants no more.
-//	client  Credit                       Arg more bytes may be sent. Also a sign of life.
+//	client  Credit                       Arg more bytes may be sent. Also a sign of life. Seq may be checkpointSoon.
 //	        Acknowledge                  the payload has the positions that will never be asked for again.
 //	        Hold                         the payload has those of a checkpoint that is final once a later one of the publisher is.
 //	        Close                        the client has read all that it wanted.
@@ -29,6 +30,12 @@ const (
 
 	maxFrame = 256 << 20 // payload of a frame, and so the largest record
 	window   = 4 << 20   // bytes that a client takes before it has read any
+)
+
+// Requests for a checkpoint of the other job. They are in fields that earlier releases ignore.
+const (
+	acknowledgeSoon = 1 // the publisher's buffer is filling
+	checkpointSoon  = 1 // the subscriber cannot acknowledge until the records are final
 )
 
 const greeting = "pipeline/1" // body of the preface
@@ -81,6 +88,8 @@ type welcome struct {
 	Holds       bool            `json:"holds,omitempty"`  // it takes frames of kind Hold
 	Schema      []byte          `json:"schema,omitempty"` // of the records of all streams that have none of their own
 	Streams     []streamWelcome `json:"streams,omitempty"`
+
+	job core.JobID // that the client has dialed
 }
 
 // streamWelcome is one stream that a server has. Its index is the Gate of frames.

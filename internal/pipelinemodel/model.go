@@ -13,6 +13,13 @@ type Topology struct {
 	Records int
 	// Failures and Checkpoints bound how many crashes there are in all, and how many checkpoints a job takes in one generation.
 	Failures, Checkpoints int
+	// Buffers says, by job, how many records fit into its log. One more can be in flight to the sink of such a job, and
+	// barriers queue behind that.
+	Buffers map[int]int
+	// Committed makes readers take final records only, and commit when their checkpoints complete.
+	Committed bool
+	// Restart lets an operator start job 0 once more, without state. Its readers must not be read themselves.
+	Restart bool
 }
 
 // Rules are the rules of the protocol that a mutant may break, to show that the checker would notice. The zero value is the protocol.
@@ -27,6 +34,10 @@ type Rules struct {
 	HeldBySeveral      bool // checkpoints leave out what a reader holds that others may make go back behind it
 	HeldBefore         bool // they leave out what a reader held of an earlier generation
 	HeldCurrent        bool // they leave out what a reader has read, and not what is in its latest complete checkpoint
+	NoDrain            bool // a full sink takes no record that is in flight
+	NoPause            bool // sources go on while a sink is full
+	NoRequests         bool // full buffers cause no checkpoints
+	NoRefusal          bool // a reader of final records follows a publisher that has lost them
 }
 
 // content tells records apart: which generations made it, of the job itself and of all before.
@@ -70,6 +81,8 @@ type job struct {
 	Final  int       // number of the last record that is final
 	Held   []int     // per reader, by index of the job: what it has said to have in a complete checkpoint
 	World  []content // what was committed outside
+	Queued bool      // the last record is in flight to the sink
+	Failed bool      // for good: it has read final records that its publisher no longer has
 }
 
 // World is a state of all jobs.
@@ -79,6 +92,9 @@ type World struct {
 	Jobs     []job
 	Failures int
 	Gens     int // given out so far
+
+	Restarted bool      // job 0 was, see Topology.Restart
+	Earlier   []content // what it had committed by then
 }
 
 // New returns the state in which nothing has happened.
@@ -108,24 +124,26 @@ func (w *World) clone() *World {
 // key is the same for states that are the same. All numbers in it are small.
 func (w *World) key() string {
 	b := make([]byte, 0, 512)
-	b = append(b, byte(w.Failures))
+	b = appendContents(append(b, byte(w.Failures), bit(w.Restarted)), w.Earlier)
 	for i := range w.Jobs {
 		j := &w.Jobs[i]
-		b = append(b, byte(j.Gen), byte(j.Taken), byte(j.Final), byte(len(j.Points)))
+		b = append(b, byte(j.Gen), byte(j.Taken), byte(j.Final), byte(len(j.Points)), bit(j.Queued), bit(j.Failed))
 		for _, n := range j.Held {
 			b = append(b, byte(n))
 		}
 		b = appendContents(j.appendKey(b), j.World)
 		for k := range j.Points {
-			b = j.Points[k].appendKey(b)
-			if j.Points[k].Final {
-				b = append(b, 1)
-			} else {
-				b = append(b, 0)
-			}
+			b = append(j.Points[k].appendKey(b), bit(j.Points[k].Final))
 		}
 	}
 	return string(b)
+}
+
+func bit(set bool) byte {
+	if set {
+		return 1
+	}
+	return 0
 }
 
 func (s *state) appendKey(b []byte) []byte {
@@ -161,6 +179,7 @@ func (w *World) start(j int, s state) {
 		s.Began = s.Began[len(s.Began)-1:]
 	}
 	w.Jobs[j].state, w.Jobs[j].Gen, w.Jobs[j].Taken, w.Jobs[j].Held = s, w.Gens, 0, make([]int, len(w.top.Reads))
+	w.Jobs[j].Queued = false
 }
 
 // restart is what a job does after a failure: it goes on from its latest checkpoint.
@@ -198,13 +217,16 @@ func (w *World) allHold(s *state, j int) bool {
 // will be told of the others later, here it is told of all.
 func (w *World) goBack(j int) error {
 	x := &w.Jobs[j]
+	if w.top.Committed {
+		return w.refuse(j)
+	}
 	for len(x.Points) > 0 {
 		last := &x.Points[len(x.Points)-1]
 		if w.allHold(&last.state, j) {
 			break
 		}
 		if last.Final {
-			return fmt.Errorf("job %d: a final checkpoint is void", j)
+			return w.refuse(j)
 		}
 		x.Points = x.Points[:len(x.Points)-1]
 	}
@@ -218,6 +240,7 @@ func (w *World) emit(j int, from content) {
 	made := from + content([]byte{byte('a' + j), byte('0' + x.Gen)})
 	x.Sent++
 	x.Log, x.Out = append(x.Log, made), append(x.Out, made)
+	x.Queued = w.top.Buffers[j] > 0
 }
 
 // step is something that may happen.
@@ -233,19 +256,28 @@ func (w *World) steps() []step {
 	for j := range w.Jobs {
 		x := &w.Jobs[j]
 		reads := w.top.Reads[j]
-		if len(reads) == 0 && x.Sent < w.top.Records {
+		if x.Failed {
+			continue
+		}
+		if x.Queued && (!w.full(j) || !w.rules.NoDrain) {
+			may(fmt.Sprintf("job %d writes to its sink", j), func(w *World) error { w.Jobs[j].Queued = false; return nil })
+		}
+		if j == 0 && w.top.Restart && !w.Restarted {
+			may("job 0 is started without state", (*World).restartWithoutState)
+		}
+		if len(reads) == 0 && x.Sent < w.top.Records && w.mayEmit(j) {
 			may(fmt.Sprintf("job %d makes a record", j), func(w *World) error { w.emit(j, ""); return nil })
 		}
 		for i, p := range reads {
 			pub := &w.Jobs[p]
-			if n := w.holdsOf(j, i); n > max(pub.Acked[j], pub.Held[j]) {
+			if n := w.holdsOf(j, i); n > max(pub.Acked[j], pub.Held[j]) && !w.top.Committed {
 				may(fmt.Sprintf("job %d says to job %d that it holds %d", j, p, n), func(w *World) error { w.Jobs[p].Held[j] = n; return nil })
 			}
 			if !w.holds(x.Read[i], p) {
 				may(fmt.Sprintf("job %d sees that job %d began anew", j, p), func(w *World) error { return w.goBack(j) })
 				continue
 			}
-			if x.Read[i].N < pub.Sent {
+			if x.Read[i].N < w.readable(p) && w.mayEmit(j) {
 				may(fmt.Sprintf("job %d reads of job %d", j, p), func(w *World) error { return w.read(j, i) })
 			}
 			if w.learns(j, i) {
@@ -255,7 +287,7 @@ func (w *World) steps() []step {
 				may(fmt.Sprintf("job %d acknowledges %d to job %d", j, n, p), func(w *World) error { w.acknowledge(p, j, n); return nil })
 			}
 		}
-		if w.changed(j) && x.Taken < w.top.Checkpoints || w.atEnd(j) && w.changed(j) {
+		if w.changed(j) && !x.Queued && (x.Taken < w.top.Checkpoints || w.atEnd(j) || w.hurried(j)) {
 			may(fmt.Sprintf("job %d completes a checkpoint", j), func(w *World) error { return w.checkpoint(j) })
 		}
 		if w.Failures < w.top.Failures {
@@ -311,7 +343,7 @@ func (w *World) checkpoint(j int) error {
 	if w.rules.KeepNewest {
 		x.Points = x.Points[len(x.Points)-1:]
 	}
-	if len(w.top.Reads[j]) == 0 || w.rules.CommitComplete {
+	if len(w.top.Reads[j]) == 0 || w.rules.CommitComplete || w.top.Committed {
 		return w.final(j, len(x.Points)-1)
 	}
 	return nil
@@ -422,6 +454,12 @@ func (w *World) trim(s *state, p int) {
 // each record once and in order.
 func (w *World) check() error {
 	for j, reads := range w.top.Reads {
+		if most := w.top.Buffers[j] + 1; most > 1 && w.buffered(j) > most {
+			return fmt.Errorf("job %d buffers %d records, more than %d", j, w.buffered(j), most)
+		}
+		if w.Restarted && len(reads) > 0 && w.fromEarlierRun(j) {
+			continue
+		}
 		next := make([]int, len(reads))
 		for _, made := range w.Jobs[j].World {
 			if len(reads) == 0 {
@@ -457,7 +495,7 @@ func (w *World) sources(j int) (all [][]content) {
 // checkEnd is what must hold when nothing can happen any more.
 func (w *World) checkEnd() error {
 	for j := range w.Jobs {
-		if got, want := len(w.Jobs[j].World), w.total(j); got != want {
+		if got, want := len(w.Jobs[j].World), w.total(j); got != want && !w.Jobs[j].Failed {
 			return fmt.Errorf("job %d stands still with %d of %d records committed", j, got, want)
 		}
 	}

@@ -33,7 +33,14 @@ func topologies(deep bool) []*model.Topology {
 		t.Name, t.Reads = t.name, t.reads
 		all = append(all, &t.Topology)
 	}
-	return all
+	pair, one := [][]int{nil, {0}}, map[int]int{0: 1}
+	return append([]*model.Topology{
+		{Name: "committed with a restart", Reads: pair, Records: 2, Failures: 1, Checkpoints: 1, Committed: true, Restart: true},
+		{Name: "committed with a buffer", Reads: pair, Records: 3, Failures: 1, Buffers: one, Committed: true},
+		{Name: "pair with a buffer", Reads: pair, Records: 3, Failures: 1, Checkpoints: 1, Buffers: one},
+		{Name: "chain with buffers", Reads: [][]int{nil, {0}, {1}}, Records: 3, Buffers: map[int]int{0: 1, 1: 1}},
+		{Name: "pair with a restart", Reads: pair, Records: 2, Failures: 1, Checkpoints: 1, Restart: true},
+	}, all...)
 }
 
 // Whatever fails and whenever: what is committed outside is never taken back, lost or repeated, and everything is committed in the end.
@@ -62,6 +69,10 @@ func TestEveryRuleIsNeeded(t *testing.T) {
 		"held by several":     {HeldBySeveral: true},
 		"held before":         {HeldBefore: true},
 		"held current":        {HeldCurrent: true},
+		"no drain":            {NoDrain: true},
+		"no pause":            {NoPause: true},
+		"no requests":         {NoRequests: true},
+		"no refusal":          {NoRefusal: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, top := range topologies(false) {

@@ -1,0 +1,164 @@
+package netty_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/flink-go/flink-go/connectors/netty"
+	"github.com/flink-go/flink-go/core"
+)
+
+// origin is the state from which an operator restarts a job.
+type origin string
+
+const (
+	fromLatest  origin = "latest checkpoint"
+	fromOlder   origin = "older savepoint"
+	fromNothing origin = "no state"
+)
+
+// restartManually cancels the job and submits it again under another ID, unless it has ended.
+func (j *simJob) restartManually(from origin) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.kill == nil {
+		return
+	}
+	j.say("job %d is restarted from: %s", j.index, from)
+	j.disturbed.Store(true)
+	j.manually = func() {
+		forgetTopic(j.t, j.topics(), fmt.Sprint("topic-", j.index))
+		j.id, j.complete, j.final = core.NewJobID(), nil, 0
+		if len(j.finals) == 0 || from == fromNothing {
+			return
+		}
+		restored := j.finals[0]
+		if from == fromLatest {
+			restored = j.finals[len(j.finals)-1]
+		}
+		j.complete, j.final = []*simCheckpoint{restored}, restored.id
+	}
+	j.kill(errCrash)
+}
+
+func (j *simJob) failed() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.failure
+}
+
+// settleDown gives the jobs time to end, and cancels those that wait for one that has failed.
+func (w *simWorld) settleDown() (ended bool) {
+	defer w.beside.Wait()
+	select {
+	case <-w.over:
+		return true
+	case <-time.After(30 * time.Second):
+	}
+	for {
+		for _, j := range w.jobs {
+			j.crash(errOverTime)
+		}
+		select {
+		case <-w.over:
+			return false
+		case <-time.After(time.Second): // one was between two attempts
+		}
+	}
+}
+
+// repeated counts the records that a job has committed more often than there are paths to it.
+func (j *simJob) repeated() (n int) {
+	times := map[uint64]int{}
+	for _, v := range j.world.records {
+		if times[v&(1<<20-1)]++; times[v&(1<<20-1)] > j.paths() {
+			n++
+		}
+	}
+	return n
+}
+
+func (j *simJob) paths() (n int) {
+	for _, from := range j.reads {
+		n += j.jobs[from].paths()
+	}
+	return max(n, 1)
+}
+
+// endWithAManualRestart takes the first job back to before what it has published. Its readers may refuse to go on, but
+// none may commit a record again.
+func (w *simWorld) endWithAManualRestart() {
+	w.jobs[0].restartManually([]origin{fromOlder, fromNothing}[w.draw(2)])
+	w.settleDown()
+	for _, j := range w.jobs[1:] {
+		if n := j.repeated(); n > 0 {
+			w.t.Errorf("job %d committed %d records again", j.index, n)
+		}
+	}
+}
+
+// Each delivery, with either side restarted by hand from each kind of state, with and without OnMissing.
+func TestManualRestarts(t *testing.T) {
+	for _, delivery := range []netty.Delivery{netty.AtMostOnce, netty.AtLeastOnce, netty.ExactlyOnce, netty.ExactlyOnceCommitted} {
+		for side, name := range []string{"publisher", "subscriber"} {
+			for _, from := range []origin{fromLatest, fromOlder, fromNothing} {
+				for _, missing := range []netty.Missing{netty.FailOnMissing, netty.SkipToEarliest} {
+					t.Run(fmt.Sprintf("%s/%s/%s/%s", delivery, name, from, missing), func(t *testing.T) {
+						for seed := range uint64(3) {
+							synctest.Test(t, func(t *testing.T) { restartOneSide(t, seed, delivery, side, from, missing) })
+						}
+					})
+				}
+			}
+		}
+	}
+}
+
+func restartOneSide(t *testing.T, seed uint64, delivery netty.Delivery, side int, from origin, missing netty.Missing) {
+	w := newSimWorld(t, seed)
+	w.missing = netty.OnMissing(missing)
+	w.start([][]int{{}, {0}}, delivery)
+	publisher, subscriber := w.jobs[0], w.jobs[1]
+	time.Sleep(900 * time.Millisecond) // the first checkpoints have less than the later ones
+	publisher.rest(time.Hour)
+	time.Sleep(15 * time.Second) // until everything is committed, acknowledged and dropped
+	committed := subscriber.world.size()
+	if committed == 0 || committed == simRecords {
+		t.Errorf("%d records were committed before the restart", committed)
+	}
+	w.jobs[side].restartManually(from)
+	time.Sleep(time.Second)
+	publisher.rest(0)
+	ended := w.settleDown()
+
+	exactly := delivery == netty.ExactlyOnce || delivery == netty.ExactlyOnceCommitted
+	refusal := ""
+	switch {
+	case missing != netty.FailOnMissing || from == fromLatest:
+	case side == 0 && exactly:
+		refusal = "restarted without its state"
+	case side == 1 && from == fromOlder && delivery != netty.AtMostOnce:
+		refusal = "are no longer retained"
+	}
+	if err := subscriber.failed(); (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+		t.Fatalf("the subscriber failed with %v, want %q", err, refusal)
+	}
+	if n := subscriber.repeated(); n > 0 && exactly && (missing == netty.FailOnMissing || from == fromLatest) {
+		t.Errorf("%d records were committed again", n)
+	}
+	got := numbers(subscriber.world.records)
+	switch {
+	case refusal != "":
+		if subscriber.world.size() != committed {
+			t.Errorf("it had committed %d records, and %d when it failed", committed, subscriber.world.size())
+		}
+	case !ended:
+		t.Error("the jobs do not end")
+	case !slices.Contains(got, simRecords-1) || len(got) != simRecords && delivery != netty.AtMostOnce:
+		t.Errorf("%d of %d records were committed", len(got), simRecords)
+	}
+}
