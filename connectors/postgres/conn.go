@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"strings"
 	"time"
 
@@ -53,9 +54,7 @@ func dial(ctx context.Context, dsn string, params map[string]string) (*pgx.Conn,
 		return nil, stream.Permanent(errors.New("the PostgreSQL connection string is invalid: " +
 			`write it as "host=HOST user=USER dbname=DATABASE" or "postgres://USER@HOST/DATABASE"`))
 	}
-	for name, value := range params {
-		config.RuntimeParams[name] = value
-	}
+	maps.Copy(config.RuntimeParams, params)
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = connectTimeout
 	}
