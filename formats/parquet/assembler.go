@@ -1,0 +1,158 @@
+package parquet
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/parquet-go/parquet-go"
+)
+
+// assembler builds the values of one Go type from the columns below a node of the file's schema.
+type assembler struct {
+	path     string
+	cursors  []*cursor
+	nullable bool // the node is optional
+	defined  int  // the definition level of a value that is not null
+
+	decode   decodeFunc      // of a leaf
+	repeated *parquet.Column // of a slice or map
+	children []*assembler    // the fields of a struct, the element of a slice, or the key and value of a map
+	index    []int           // in its struct
+}
+
+// newAssembler matches a type with a node. asElement says that the caller handles the repetition of the node.
+func newAssembler(t reflect.Type, node *parquet.Column, asElement bool) (a *assembler, err error) {
+	a = &assembler{path: strings.Join(node.Path(), "."), nullable: node.Optional(), defined: node.MaxDefinitionLevel()}
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	child := func(t reflect.Type, node *parquet.Column, asElement bool) *assembler {
+		c, childErr := newAssembler(t, node, asElement)
+		if childErr != nil {
+			err = childErr
+			return a
+		}
+		a.children, a.cursors = append(a.children, c), append(a.cursors, c.cursors...)
+		return c
+	}
+	repeats, children := node.Repeated() && !asElement, node.Columns()
+	wraps := !repeats && len(children) == 1 && children[0].Repeated()
+	switch {
+	case isLeaf(t):
+		if node.Leaf() && !repeats {
+			a.decode, a.cursors = decoderOf(node.Type(), t), []*cursor{{column: node.Index()}}
+		}
+	case t.Kind() == reflect.Slice && repeats:
+		a.repeated = node
+		child(t.Elem(), node, true)
+	case t.Kind() == reflect.Slice && wraps:
+		a.repeated = children[0]
+		// Older writers have no separate element below the repeated node.
+		if name, inner := a.repeated.Name(), a.repeated.Columns(); len(inner) != 1 || name == "array" ||
+			name == node.Name()+"_tuple" {
+			child(t.Elem(), a.repeated, true)
+		} else {
+			child(t.Elem(), inner[0], false)
+		}
+	case t.Kind() == reflect.Map && wraps && len(children[0].Columns()) == 2:
+		a.repeated = children[0]
+		child(t.Key(), a.repeated.Columns()[0], false)
+		child(t.Elem(), a.repeated.Columns()[1], false)
+	case t.Kind() == reflect.Struct && !repeats && !node.Leaf():
+		for _, f := range fieldsOf(t) {
+			if column := f.find(children); column != nil {
+				child(f.Type, column, false).index = f.Index
+			} else if f.Type.Kind() != reflect.Pointer {
+				return nil, fmt.Errorf("there is no column for field %s.%s among %q: correct its parquet tag, "+
+					"or make it a pointer", t, f.Name, names(children))
+			}
+		}
+	}
+	if err == nil && a.decode == nil && len(a.children) == 0 {
+		err = fmt.Errorf("column %q (%s, repeated: %t) cannot be read as %s", a.path, node.Type(), repeats || wraps, t)
+	}
+	return a, err
+}
+
+func names(columns []*parquet.Column) (all []string) {
+	for _, c := range columns {
+		all = append(all, c.Name())
+	}
+	return all
+}
+
+func (f field) find(columns []*parquet.Column) *parquet.Column {
+	all := names(columns)
+	i := slices.Index(all, f.column)
+	if i < 0 && !f.tagged {
+		i = slices.IndexFunc(all, func(name string) bool {
+			return strings.EqualFold(strings.ReplaceAll(name, "_", ""), f.column)
+		})
+	}
+	if i < 0 {
+		return nil
+	}
+	return columns[i]
+}
+
+// assemble consumes one value from the cursors and stores it in to, which is zero. It consumes all of the value even if
+// a part does not fit, so that the next row can be read, and keeps the first such error in bad.
+func (a *assembler) assemble(to reflect.Value, bad *error) {
+	lead := a.cursors[0]
+	if a.nullable && lead.peek().DefinitionLevel() < a.defined {
+		if a.skip(); !isNullable(to.Type()) && *bad == nil {
+			*bad = fmt.Errorf("column %q is null: make its field a pointer", a.path)
+		}
+		return
+	}
+	if to.Kind() == reflect.Pointer {
+		to.Set(reflect.New(to.Type().Elem()))
+		to = to.Elem()
+	}
+	switch {
+	case a.decode != nil:
+		if err := a.decode(lead.take(), to); err != nil && *bad == nil {
+			*bad = fmt.Errorf("column %q: %w", a.path, err)
+		}
+	case a.repeated == nil:
+		for _, c := range a.children {
+			c.assemble(to.FieldByIndex(c.index), bad)
+		}
+	default:
+		a.assembleCollection(to, bad)
+	}
+}
+
+func (a *assembler) assembleCollection(to reflect.Value, bad *error) {
+	t, lead := to.Type(), a.cursors[0]
+	if t.Kind() == reflect.Map {
+		to.Set(reflect.MakeMap(t))
+	} else {
+		to.Set(reflect.MakeSlice(t, 0, 0))
+	}
+	if lead.peek().DefinitionLevel() < a.repeated.MaxDefinitionLevel() {
+		a.skip()
+		return
+	}
+	for more := true; more; more = lead.peek().RepetitionLevel() == a.repeated.MaxRepetitionLevel() {
+		if t.Kind() == reflect.Map {
+			key, element := reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
+			a.children[0].assemble(key, bad)
+			a.children[1].assemble(element, bad)
+			to.SetMapIndex(key, element)
+		} else {
+			to.Grow(1)
+			to.SetLen(to.Len() + 1)
+			a.children[0].assemble(to.Index(to.Len()-1), bad)
+		}
+	}
+}
+
+// skip consumes a null or an empty collection, which has one entry in each column.
+func (a *assembler) skip() {
+	for _, c := range a.cursors {
+		c.take()
+	}
+}

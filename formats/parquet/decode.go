@@ -1,0 +1,155 @@
+package parquet
+
+import (
+	"fmt"
+	"math"
+	"math/big"
+	"reflect"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
+)
+
+type decodeFunc func(parquet.Value, reflect.Value) error
+
+// maxScale bounds the numbers that a damaged footer can ask for.
+const maxScale = 1000
+
+// decoderOf returns the conversion from a column type to a Go type, nil if there is none.
+func decoderOf(column parquet.Type, t reflect.Type) decodeFunc {
+	var logical format.LogicalTypeValue
+	if l := column.LogicalType(); l != nil {
+		logical = l.Value
+	}
+	kind, zero, unsigned := column.Kind(), reflect.Zero(t), false
+	switch l := logical.(type) {
+	case *format.NullType:
+		return func(parquet.Value, reflect.Value) error { return nil }
+	case *format.DateType:
+		return timeDecoder(t, func(v parquet.Value) time.Time { return time.Unix(signed(v)*secondsPerDay, 0) })
+	case *format.TimestampType:
+		tick := int64(l.Unit.Value.Duration())
+		perSecond := int64(time.Second) / tick
+		return timeDecoder(t, func(v parquet.Value) time.Time {
+			return time.Unix(v.Int64()/perSecond, v.Int64()%perSecond*tick)
+		})
+	case *format.TimeType:
+		return when(t == durationType, func(v parquet.Value, to reflect.Value) {
+			to.SetInt(signed(v) * int64(l.Unit.Value.Duration()))
+		})
+	case *format.DecimalType:
+		if l.Scale < 0 || l.Scale > maxScale {
+			return nil
+		}
+		return decimalDecoder(t, int(l.Scale))
+	case *format.UUIDType:
+		if t.Kind() == reflect.String {
+			return when(true, func(v parquet.Value, to reflect.Value) {
+				b := v.ByteArray()
+				to.SetString(fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:]))
+			})
+		}
+	case *format.IntType:
+		unsigned = !l.IsSigned
+	}
+	switch kind {
+	case parquet.Boolean:
+		return when(t.Kind() == reflect.Bool, func(v parquet.Value, to reflect.Value) { to.SetBool(v.Boolean()) })
+	case parquet.Int32, parquet.Int64:
+		if zero.CanInt() || zero.CanUint() || zero.CanFloat() {
+			return func(v parquet.Value, to reflect.Value) error { return decodeInteger(v, unsigned, to) }
+		}
+	case parquet.Int96:
+		return timeDecoder(t, int96Time)
+	case parquet.Float:
+		return when(zero.CanFloat(), func(v parquet.Value, to reflect.Value) { to.SetFloat(float64(v.Float())) })
+	case parquet.Double:
+		return when(t.Kind() == reflect.Float64, func(v parquet.Value, to reflect.Value) { to.SetFloat(v.Double()) })
+	default:
+		return bytesDecoder(column, t)
+	}
+	return nil
+}
+
+// when returns a conversion that cannot fail if the types fit.
+func when(fits bool, set func(parquet.Value, reflect.Value)) decodeFunc {
+	if !fits {
+		return nil
+	}
+	return func(v parquet.Value, to reflect.Value) error { set(v, to); return nil }
+}
+
+func bytesDecoder(column parquet.Type, t reflect.Type) decodeFunc {
+	switch t.Kind() {
+	case reflect.String:
+		return when(true, func(v parquet.Value, to reflect.Value) { to.SetString(string(v.ByteArray())) })
+	case reflect.Slice:
+		return when(true, func(v parquet.Value, to reflect.Value) { to.SetBytes(append([]byte{}, v.ByteArray()...)) })
+	}
+	return when(isBytes(t) && column.Kind() == parquet.FixedLenByteArray && column.Length() == t.Len(),
+		func(v parquet.Value, to reflect.Value) { copy(to.Bytes(), v.ByteArray()) })
+}
+
+func signed(v parquet.Value) int64 {
+	if v.Kind() == parquet.Int32 {
+		return int64(v.Int32())
+	}
+	return v.Int64()
+}
+
+func decodeInteger(v parquet.Value, unsigned bool, to reflect.Value) error {
+	n := signed(v)
+	if unsigned && v.Kind() == parquet.Int32 {
+		n = int64(v.Uint32())
+	}
+	huge := unsigned && n < 0 // above math.MaxInt64
+	switch {
+	case to.CanInt() && !huge && !to.OverflowInt(n):
+		to.SetInt(n)
+	case to.CanUint() && (huge || n >= 0) && !to.OverflowUint(uint64(n)):
+		to.SetUint(uint64(n))
+	case to.Kind() == reflect.Float64 && !huge && math.Abs(float64(n)) < 1<<53:
+		to.SetFloat(float64(n))
+	case huge:
+		return fmt.Errorf("%d does not fit %s", uint64(n), to.Type())
+	default:
+		return fmt.Errorf("%d does not fit %s", n, to.Type())
+	}
+	return nil
+}
+
+func timeDecoder(t reflect.Type, convert func(parquet.Value) time.Time) decodeFunc {
+	return when(t == timeType, func(v parquet.Value, to reflect.Value) {
+		*to.Addr().Interface().(*time.Time) = convert(v).UTC()
+	})
+}
+
+// int96Time reads the timestamps of Spark and Hive: the nanoseconds of a day, and the Julian day.
+func int96Time(v parquet.Value) time.Time {
+	const unixEpochDay = 2440588
+	n := v.Int96()
+	return time.Unix((int64(int32(n[2]))-unixEpochDay)*secondsPerDay, int64(n[1])<<32|int64(n[0]))
+}
+
+func decimalDecoder(t reflect.Type, scale int) decodeFunc {
+	factor := pow10(scale)
+	fits := t == ratType || t.Kind() == reflect.String || t.Kind() == reflect.Float64
+	return when(fits, func(v parquet.Value, to reflect.Value) {
+		unscaled := new(big.Int)
+		if v.Kind() == parquet.Int32 || v.Kind() == parquet.Int64 {
+			unscaled.SetInt64(signed(v))
+		} else if b := v.ByteArray(); unscaled.SetBytes(b).BitLen() == 8*len(b) && len(b) > 0 { // two's complement
+			unscaled.Sub(unscaled, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
+		}
+		switch number := new(big.Rat).SetFrac(unscaled, factor); t.Kind() {
+		case reflect.String:
+			to.SetString(number.FloatString(scale))
+		case reflect.Float64:
+			f, _ := number.Float64()
+			to.SetFloat(f)
+		default:
+			to.Set(reflect.ValueOf(number).Elem())
+		}
+	})
+}

@@ -1,0 +1,139 @@
+package parquet
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"math/big"
+	"reflect"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/parquet-go/parquet-go"
+)
+
+type encodeFunc func(reflect.Value) (parquet.Value, error)
+
+// leafOf returns the column type of a Go type and the conversion to it.
+func leafOf(t reflect.Type, option string) (parquet.Node, encodeFunc, error) {
+	zero := reflect.Zero(t)
+	total := func(node parquet.Node, f func(reflect.Value) parquet.Value) (parquet.Node, encodeFunc, error) {
+		return node, func(v reflect.Value) (parquet.Value, error) { return f(v), nil }, nil
+	}
+	switch kind := t.Kind(); {
+	case t == timeType:
+		return timeLeaf(option)
+	case strings.HasPrefix(option, "decimal") && (t == ratType || kind == reflect.String):
+		return decimalLeaf(option)
+	case option != "":
+		return nil, nil, fmt.Errorf("type %s has no option %q", t, option)
+	case t == ratType:
+		return nil, nil, errors.New("big.Rat needs the option decimal(PRECISION,SCALE)")
+	case kind == reflect.Bool:
+		return total(parquet.Leaf(parquet.BooleanType), func(v reflect.Value) parquet.Value {
+			return parquet.BooleanValue(v.Bool())
+		})
+	case zero.CanInt():
+		return total(parquet.Int(t.Bits()), func(v reflect.Value) parquet.Value { return integer(v.Int(), t.Bits()) })
+	case zero.CanUint():
+		return total(parquet.Uint(t.Bits()), func(v reflect.Value) parquet.Value {
+			return integer(int64(v.Uint()), t.Bits())
+		})
+	case kind == reflect.Float32:
+		return total(parquet.Leaf(parquet.FloatType), func(v reflect.Value) parquet.Value {
+			return parquet.FloatValue(float32(v.Float()))
+		})
+	case kind == reflect.Float64:
+		return total(parquet.Leaf(parquet.DoubleType), func(v reflect.Value) parquet.Value {
+			return parquet.DoubleValue(v.Float())
+		})
+	case kind == reflect.String:
+		return parquet.String(), encodeString, nil
+	case kind == reflect.Slice:
+		return total(parquet.Leaf(parquet.ByteArrayType), func(v reflect.Value) parquet.Value {
+			return parquet.ByteArrayValue(v.Bytes())
+		})
+	case isBytes(t) && t.Len() > 0:
+		return total(parquet.Leaf(parquet.FixedLenByteArrayType(t.Len())), encodeArray)
+	}
+	return nil, nil, fmt.Errorf("type %s is not supported", t)
+}
+
+func integer(n int64, bits int) parquet.Value {
+	if bits == 64 {
+		return parquet.Int64Value(n)
+	}
+	return parquet.Int32Value(int32(n))
+}
+
+func encodeString(v reflect.Value) (parquet.Value, error) {
+	if !utf8.ValidString(v.String()) {
+		return parquet.Value{}, errors.New("the text is not valid UTF-8: use strings.ToValidUTF8 or a []byte field")
+	}
+	return parquet.ByteArrayValue([]byte(v.String())), nil
+}
+
+func encodeArray(v reflect.Value) parquet.Value {
+	array := reflect.New(v.Type()).Elem()
+	array.Set(v)
+	return parquet.FixedLenByteArrayValue(array.Bytes())
+}
+
+const secondsPerDay = 24 * 60 * 60
+
+func timeLeaf(option string) (parquet.Node, encodeFunc, error) {
+	if option == "date" {
+		return parquet.Date(), func(v reflect.Value) (parquet.Value, error) {
+			t, _ := reflect.TypeAssert[time.Time](v)
+			year, month, day := t.Date()
+			midnight := time.Date(year, month, day, 0, 0, 0, 0, time.UTC)
+			return parquet.Int32Value(int32(midnight.Unix() / secondsPerDay)), nil
+		}, nil
+	}
+	unit, ok := map[string]parquet.TimeUnit{
+		"": parquet.Microsecond, "millis": parquet.Millisecond, "nanos": parquet.Nanosecond,
+	}[option]
+	if !ok {
+		return nil, nil, fmt.Errorf("time.Time has the options millis, nanos and date, not %q", option)
+	}
+	tick, perSecond := int64(unit.Duration()), int64(time.Second/unit.Duration())
+	return parquet.Timestamp(unit), func(v reflect.Value) (parquet.Value, error) {
+		t, _ := reflect.TypeAssert[time.Time](v)
+		if limit := math.MaxInt64 / perSecond; t.Unix() <= -limit || t.Unix() >= limit {
+			return parquet.Value{}, fmt.Errorf("%s is out of range for a timestamp in units of %s", t, unit.Duration())
+		}
+		return parquet.Int64Value(t.Unix()*perSecond + int64(t.Nanosecond())/tick), nil
+	}, nil
+}
+
+// maxPrecision is what Spark, Hive and Flink can read.
+const maxPrecision = 38
+
+func decimalLeaf(option string) (parquet.Node, encodeFunc, error) {
+	var precision, scale int
+	_, err := fmt.Sscanf(option, "decimal(%d,%d)", &precision, &scale)
+	if err != nil || scale < 0 || scale > precision || precision < 1 || precision > maxPrecision {
+		return nil, nil, fmt.Errorf("%q must be decimal(PRECISION,SCALE) with SCALE <= PRECISION <= %d", option,
+			maxPrecision)
+	}
+	limit, factor := pow10(precision), new(big.Rat).SetInt(pow10(scale))
+	size := limit.BitLen()/8 + 1
+	wrap := new(big.Int).Lsh(big.NewInt(1), uint(8*size)) // turns a negative number into its two's complement
+	node := parquet.Decimal(scale, precision, parquet.FixedLenByteArrayType(size))
+	return node, func(v reflect.Value) (parquet.Value, error) {
+		number, ok := reflect.TypeAssert[big.Rat](v)
+		if !ok {
+			if _, ok := number.SetString(v.String()); !ok || strings.Trim(v.String(), "0123456789+-.eE") != "" {
+				return parquet.Value{}, fmt.Errorf("%.50q is not a decimal number", v.String())
+			}
+		}
+		scaled := new(big.Rat).Mul(&number, factor)
+		if !scaled.IsInt() || scaled.Num().CmpAbs(limit) >= 0 {
+			return parquet.Value{}, fmt.Errorf("%.50s does not fit %s", number.FloatString(scale+3), option)
+		}
+		return parquet.FixedLenByteArrayValue(new(big.Int).Mod(scaled.Num(), wrap).FillBytes(make([]byte, size))), nil
+	}, nil
+}
+
+func pow10(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }

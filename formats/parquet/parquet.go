@@ -1,0 +1,107 @@
+// Package parquet reads and writes Apache Parquet files through package file.
+//
+// A record is a struct. Each exported field belongs to the column named by its `parquet` tag, or else to the column of
+// its name, which readers match apart from case and underscores. `parquet:"-"` excludes a field. Structs, slices and
+// maps nest, and nil is null.
+//
+// A time.Time is written as a timestamp in microseconds, unless the tag has the option millis, nanos or date. With the
+// option decimal(PRECISION,SCALE), a string or big.Rat is written as a decimal:
+//
+//	Price string `parquet:"price,decimal(12,2)"`
+//
+// Readers take units and scales from the file. This package maps records to columns itself, because the library's
+// mapping silently changes times after 2262, decimals of another scale and integers that do not fit.
+package parquet
+
+import (
+	"io"
+	"math/big"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/connectors/file"
+)
+
+// Read reads Parquet files, each by one subtask, and fetches only the columns of T. A column may be missing if its
+// field is a pointer. A row with a value that does not fit its field follows the error policy. Paths and options are as
+// for file.Lines.
+func Read[T any](path string, options ...file.Option) stream.Source[T] {
+	source := file.Bulk("Parquet", path, func(f io.ReaderAt, size, row int64) (file.BulkReader[T], error) {
+		r, err := openReader(reflect.TypeFor[T](), f, size, row)
+		return typedReader[T]{r}, err
+	}, options...)
+	if _, _, err := schemaOf(reflect.TypeFor[T]()); err != nil {
+		source.Faults = append(source.Faults, err.Error())
+	}
+	return source
+}
+
+// Write writes Snappy-compressed Parquet files exactly once. Every checkpoint completes a file. Paths and options are
+// as for file.WriteLines.
+func Write[T any](dir string, options ...file.SinkOption) stream.Sink[T] {
+	schema, shredder, err := schemaOf(reflect.TypeFor[T]())
+	if err != nil {
+		return stream.DescribeSink[T](stream.SinkInfo{Name: "Parquet", Faults: []string{err.Error()}}, nil)
+	}
+	return file.WriteBulk(dir, ".parquet", func(w io.Writer) (file.BulkWriter[T], error) {
+		return typedWriter[T]{newWriter(w, schema, shredder)}, nil
+	}, options...)
+}
+
+type typedReader[T any] struct{ *reader }
+
+func (r typedReader[T]) Next(v *T) error { return r.read(reflect.ValueOf(v).Elem()) }
+
+type typedWriter[T any] struct{ *writer }
+
+func (w typedWriter[T]) Write(v *T) error { return w.write(reflect.ValueOf(v).Elem()) }
+
+var (
+	timeType     = reflect.TypeFor[time.Time]()
+	durationType = reflect.TypeFor[time.Duration]()
+	ratType      = reflect.TypeFor[big.Rat]()
+)
+
+// field is a struct field that belongs to a column.
+type field struct {
+	reflect.StructField
+	column, option string
+	tagged         bool
+}
+
+// fieldsOf lists the fields of a struct, with those of embedded structs.
+func fieldsOf(t reflect.Type) (fields []field) {
+	for f := range t.Fields() {
+		name, option, _ := strings.Cut(f.Tag.Get("parquet"), ",")
+		switch {
+		case name == "-":
+		case f.Anonymous && name == "" && f.Type.Kind() == reflect.Struct && !isLeaf(f.Type):
+			for _, inner := range fieldsOf(f.Type) {
+				inner.Index = append([]int{f.Index[0]}, inner.Index...)
+				fields = append(fields, inner)
+			}
+		case f.IsExported() && name == "":
+			fields = append(fields, field{f, f.Name, option, false})
+		case f.IsExported():
+			fields = append(fields, field{f, name, option, true})
+		}
+	}
+	return fields
+}
+
+func isBytes(t reflect.Type) bool {
+	return (t.Kind() == reflect.Slice || t.Kind() == reflect.Array) && t.Elem().Kind() == reflect.Uint8
+}
+
+// isLeaf tells whether one column holds a value of this type.
+func isLeaf(t reflect.Type) bool {
+	kind := t.Kind()
+	return t == timeType || t == ratType || isBytes(t) ||
+		kind != reflect.Struct && kind != reflect.Slice && kind != reflect.Map
+}
+
+func isNullable(t reflect.Type) bool {
+	return t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map
+}
