@@ -112,6 +112,8 @@ var layers = map[string][]string{
 	// Files in buckets and HDFS are reached through the storage that the program has linked for checkpoints.
 	"connectors/file": {"formats/", "api/stream", "api/stream/state", "connectors/internal/", "internal/csvcodec", "internal/drops",
 		"internal/timetext", "runtime/checkpoint/storage"},
+	// Parquet is a format of whole files, so it is a source and a sink.
+	"formats/parquet": {"api/stream", "connectors/file"},
 	// Pipelines are a data plane of their own: frames and codecs are those of the other one.
 	"connectors/netty": {"internal/sharedregistry", "core", "graph/codec", "graph/operator", "api/stream", "api/stream/state", "internal/certs", "internal/frame", "internal/rawio"},
 	// Another store for topics, with its library.
@@ -154,6 +156,7 @@ var layers = map[string][]string{
 	"cmd/flink-go/template": {"api/job", "api/stream", "api/stream/window", "connectors/"},
 
 	// Kits that only tests import.
+	"formats/internal/pytest":           {"internal/prereq"},
 	"internal/certs/certstest":          {"internal/certs"},
 	"graph/keyed/keyedtest":             {"core", "graph/codec", "graph/keyed", "graph/snapshot"},
 	"runtime/registry/registrytest":     {"core", "rpc/proto", "runtime/registry"},
@@ -277,6 +280,9 @@ func TestSoleImporters(t *testing.T) {
 		"github.com/cockroachdb/pebble":       {"runtime/state/pebble"},
 		"gocloud.dev":                         {"runtime/checkpoint/storage/bucket", "runtime/checkpoint/storage/s3", "runtime/checkpoint/storage/gs"},
 		"github.com/colinmarc/hdfs":           {"runtime/checkpoint/storage/hdfs"},
+		"github.com/jackc":                    {"connectors/postgres"},
+		"github.com/twmb/avro":                {"formats/avro"},
+		"github.com/parquet-go":               {"formats/parquet"},
 		"github.com/go-zookeeper/zk":          {"connectors/netty/zookeeper"},
 	}
 	eachGoFile(t, func(path, pkg string) {
