@@ -28,6 +28,7 @@ var queries = map[string]func(events *stream.Stream[Event]){
 
 // read returns the first n events in their event time, rate of them per second, or as fast as they are taken if rate is 0.
 func read(env *stream.Env, n uint64, rate float64) *stream.Stream[Event] {
+	env.ObjectReuse(true) // no query changes or keeps the person or auction of an event
 	return stream.EventTime(stream.From(env, events(n, rate)).UID("events"), stream.SourceTime[Event]())
 }
 

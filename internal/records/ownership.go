@@ -36,5 +36,5 @@ func (t *Type) Lend(node any) any {
 	if t.Copier == nil || Borrows(node) {
 		return node
 	}
-	return t.Tee([]any{node})
+	return t.newTee(&fanOut{Controls: Controls{node.(Control)}, copier: t.Copier, lends: true})
 }

@@ -3,6 +3,7 @@ package records
 import (
 	"slices"
 
+	"github.com/flink-go/flink-go/internal/rawmem"
 	"github.com/flink-go/flink-go/internal/serde"
 )
 
@@ -20,6 +21,7 @@ type fanOut struct {
 	Controls
 	copier *serde.Copier
 	owned  bool // the last consumer may have the original
+	lends  bool // the only consumer may have the original if that refers to no memory, like a record of a flat type
 }
 
 // shares reports whether a consumer can use a record that others use after it.
@@ -50,7 +52,7 @@ func (f *fanOut) ReadsOnly() bool {
 	return !slices.ContainsFunc(f.Controls, func(n Control) bool { return !ReadsOnly(n) })
 }
 
-func (f *fanOut) BorrowsRecords() bool { return !f.owned }
+func (f *fanOut) BorrowsRecords() bool { return !f.owned && !f.lends }
 
 func (f *fanOut) TakeRecords() { f.owned = true }
 
@@ -71,14 +73,18 @@ func (t *tee[T]) Record(v *T, ts int64) {
 			t.nodes[i] = n.(Node[T])
 		}
 	}
+	if t.plan.lends && !t.plan.copier.Shares(rawmem.Pointer(v)) {
+		t.nodes[0].Record(v, ts)
+		return
+	}
 	for i, n := range t.nodes {
 		if i < t.copyFrom || i >= t.copyTo {
 			n.Record(v, ts)
 			continue
 		}
 		t.scratch = *v
-		if c := t.plan.copier; c != nil {
-			c.Unshare(&t.scratch)
+		if c := t.plan.copier; c != nil && c.Shares(rawmem.Pointer(v)) {
+			c.UnshareAt(rawmem.Pointer(&t.scratch))
 		}
 		n.Record(&t.scratch, ts)
 	}

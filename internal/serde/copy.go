@@ -19,10 +19,21 @@ func (c *Copier) Unshare(v any) {
 
 // UnshareAt is Unshare for an address.
 func (c *Copier) UnshareAt(at rawmem.Pointer) {
-	if c != nil {
+	if c != nil && c.Shares(at) {
 		var seen visited
 		c.unshare(at, &seen, 0)
 	}
+}
+
+// Shares reports whether the value at an address may refer to memory that Unshare copies. It is false if the value's
+// pointers, slices, maps and interfaces are all nil.
+func (c *Copier) Shares(at rawmem.Pointer) bool {
+	for _, offset := range c.references {
+		if *(*rawmem.Pointer)(rawmem.Add(at, offset)) != nil {
+			return true
+		}
+	}
+	return c.references == nil
 }
 
 // cycleDepth is the nesting from which slices and maps are recorded as visited. They rarely form a cycle without a
@@ -115,9 +126,8 @@ func (c *Copier) unsharePointer(p *rawmem.Pointer, seen *visited, depth int) {
 	from := origin{at: *p, typ: c.pointer}
 	to := seen.find(from)
 	if to == nil {
-		v := reflect.New(c.typ)
-		v.Elem().Set(reflect.NewAt(c.typ, from.at).Elem())
-		to = v.UnsafePointer()
+		to = c.layout.New(1)
+		c.layout.Copy(to, from.at)
 		seen.add(from, to)
 		c.unshare(to, seen, depth)
 	}

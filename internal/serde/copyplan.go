@@ -23,6 +23,9 @@ type Copier struct {
 	noPtr   bool
 	strings bool // clone strings too
 	steps   []copyStep
+
+	layout     rawmem.Layout // zero unless a pointer step refers to this copier
+	references []uintptr     // offsets of the words that are nil if no step has anything to copy; nil: steps always do
 }
 
 type copyKind uint8
@@ -85,8 +88,19 @@ func (cc *copyCompiler) copier(t reflect.Type) *Copier {
 		c = &Copier{typ: t, pointer: rawmem.PointerID(t), size: t.Size(), noPtr: pointerFree(t), strings: cc.strings}
 		cc.made[t] = c
 		c.steps = cc.steps(t, 0)
+		c.references = referenceOffsets(c.steps)
 	}
 	return c
+}
+
+func referenceOffsets(steps []copyStep) (offsets []uintptr) {
+	for _, s := range steps {
+		if s.kind == copyArray || s.kind == copyMessage || s.kind == copyMarshaled {
+			return nil
+		}
+		offsets = append(offsets, s.off)
+	}
+	return offsets
 }
 
 // steps returns the steps for a field of type t at off.
@@ -129,6 +143,7 @@ func (cc *copyCompiler) stepsByKind(t reflect.Type, off uintptr) []copyStep {
 		step.kind, step.elem = copySlice, cc.copier(t.Elem())
 	case reflect.Pointer:
 		step.kind, step.elem = copyPointer, cc.copier(t.Elem())
+		step.elem.layout = rawmem.LayoutOf(t.Elem())
 	case reflect.Map:
 		step.kind, step.key, step.elem, step.fast = copyMap, cc.copier(t.Key()), cc.copier(t.Elem()), mapOpsOf(t).fast
 	case reflect.Interface:
