@@ -19,6 +19,7 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/joblog"
 	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
@@ -127,6 +128,11 @@ func (a *attachment) wait(ctx context.Context) (*Result, error) {
 		r, err := patient.Result(waiting, a.job)
 		ended <- outcome{r, err}
 	}()
+	stopEcho := func(bool) error { return nil }
+	if !a.perJob { // flink-go run shows the output of a per-job cluster
+		stopEcho = joblog.Echo(waiting, a.client, a.job, a.out)
+	}
+	defer func() { _ = stopEcho(false) }()
 	show := newProgress(a.err)
 	defer show.done()
 	signals := make(chan os.Signal, 2) // two interrupts at once are told apart
@@ -141,6 +147,9 @@ func (a *attachment) wait(ctx context.Context) (*Result, error) {
 		select {
 		case o := <-ended:
 			show.done()
+			if err := stopEcho(o.err == nil); err != nil {
+				_, _ = fmt.Fprintln(a.err, "warning:", err)
+			}
 			if canceling {
 				summarizeDrops(a.err, o.result.Accumulators)
 				return nil, errInterrupted
@@ -170,6 +179,7 @@ func (a *attachment) wait(ctx context.Context) (*Result, error) {
 			}
 			stop()
 		case s := <-signals:
+			_ = stopEcho(false) // it would write over the question that follows
 			show.done()
 			if !a.perJob && a.timeout == 0 || canceling {
 				return nil, a.interrupted(ctx, s, signals)

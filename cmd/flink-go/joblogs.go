@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/joblog"
+	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
 // jobLogs prints the merged output of a job's workers. With follow it continues until the job has ended.
@@ -52,4 +54,27 @@ func (a *app) jobLogs(ctx context.Context, r *joblog.Reader, follow bool) error 
 		case <-time.After(joblog.Interval):
 		}
 	}
+}
+
+// runWithOutput runs a program that is attached to a per-job cluster, and shows what its job prints.
+func (a *app) runWithOutput(ctx context.Context, cl *cluster.PerJob, ch *child) error {
+	var settings []string
+	if token := cl.TokenFile(); token != "" {
+		settings = append(settings, conf.RestAuthTokenFile.Key+"="+token)
+	}
+	c, err := a.config(settings...)
+	if err != nil {
+		return err
+	}
+	client, err := a.connect(c, cl.REST())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	stop := joblog.Echo(ctx, client, ch.job, a.out)
+	if err := ch.run(); err != nil {
+		_ = stop(ctx.Err() == nil) // the caller names the directory that has all output
+		return err
+	}
+	return stop(true)
 }

@@ -245,7 +245,11 @@ func (a *app) runPerJob(ctx context.Context, c *conf.Config, ch child, detached 
 		ch.environ = append(ch.environ, conf.EnvName(conf.RestAuthTokenFile.Key)+"="+token)
 		reach += " -D " + conf.RestAuthTokenFile.Key + "=" + token
 	}
-	err = ch.run()
+	if detached {
+		err = ch.run()
+	} else {
+		err = a.runWithOutput(ctx, cl, &ch)
+	}
 	if err == nil && detached {
 		if err = cl.Detach(); err == nil {
 			_, _ = fmt.Fprintf(a.err, "Its cluster ends with it. To end it before: flink-go cancel %s %s\nLogs, and what it prints, are in %s.\n", reach, ch.job, cl.Logs())
@@ -263,7 +267,7 @@ func (a *app) runPerJob(ctx context.Context, c *conf.Config, ch child, detached 
 		_, _ = fmt.Fprintf(a.err, "Logs, and what the program printed in its tasks, are in %s.\n", cl.Logs())
 		return errors.Join(err, closed)
 	}
-	return errors.Join(closed, cl.Output(a.tamed()), cl.RemoveLogs())
+	return cl.RemoveLogs()
 }
 
 // child is a program that runs under this command.

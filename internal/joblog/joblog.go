@@ -2,10 +2,16 @@
 package joblog
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"io"
+	"os"
 	"sync"
 	"time"
+	"unicode"
+
+	"golang.org/x/term"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
@@ -13,9 +19,6 @@ import (
 
 // Interval is the time between two requests of a client that follows a job.
 const Interval = 500 * time.Millisecond
-
-// lastReadTimeout bounds the read that follows the end of a job.
-const lastReadTimeout = 30 * time.Second
 
 // Reader reads the output of a job, each line once.
 type Reader struct {
@@ -61,9 +64,12 @@ func Plain(w io.Writer) func([]rest.LogLine) error {
 	}
 }
 
-// Echo copies what a job prints to w in the background. stop copies the rest and waits; it may be called repeatedly.
-// Errors are ignored: they must not end a client that waits for the job's result, and the output stays on the cluster.
-func Echo(ctx context.Context, client *rest.Client, job core.JobID, w io.Writer) (stop func()) {
+// Echo copies what a job prints to w in the background, until stop is called or ctx ends. Errors meanwhile are retried.
+// With drain, stop copies what is left and returns the error of that. Only the first call of stop has an effect.
+func Echo(ctx context.Context, client *rest.Client, job core.JobID, w io.Writer) (stop func(drain bool) error) {
+	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		w = terminal{f}
+	}
 	r, each := &Reader{Client: client, Job: job, Stream: rest.Stdout}, Plain(w)
 	polling, cancel := context.WithCancel(ctx)
 	var copying sync.WaitGroup
@@ -77,11 +83,34 @@ func Echo(ctx context.Context, client *rest.Client, job core.JobID, w io.Writer)
 			}
 		}
 	})
-	return sync.OnceFunc(func() {
+	stopped := false
+	return func(drain bool) error {
 		cancel()
 		copying.Wait()
-		last, cancel := context.WithTimeout(ctx, lastReadTimeout)
-		defer cancel()
-		_ = r.Read(last, each)
-	})
+		if drain, stopped = drain && !stopped, true; !drain {
+			return nil
+		}
+		err := r.Read(ctx, each)
+		if err == nil && len(r.Unreachable) > 0 {
+			err = fmt.Errorf("unreachable TaskManagers: %q", r.Unreachable)
+		}
+		if err != nil && core.KindOf(err) != core.NotFound { // older clusters serve no output
+			return fmt.Errorf("the job's printed output may be incomplete: %w", err)
+		}
+		return nil
+	}
+}
+
+// terminal erases the progress line before it writes, and replaces control characters that would command the terminal.
+type terminal struct{ out *os.File }
+
+func (t terminal) Write(text []byte) (int, error) {
+	shown := bytes.Map(func(r rune) rune {
+		if unicode.IsControl(r) && r != '\n' && r != '\t' {
+			return '?'
+		}
+		return r
+	}, text)
+	_, err := t.out.Write(append([]byte("\r\x1b[K"), shown...))
+	return len(text), err
 }

@@ -176,7 +176,8 @@ func status(f *Facts) (Finding, bool) {
 		whole.Cause, whole.Sentence = MissingSlots, fmt.Sprintf("The job waits for %s: start more TaskManagers, or lower its parallelism.", f.Waiting)
 		whole.Metric = "taskSlotsAvailable"
 	case f.Status == core.JobRestarting || f.Status == core.JobFailing || f.Restarts > 2 && f.Now-f.FailedAt < time.Minute.Milliseconds():
-		whole.Cause, whole.Sentence = Failures, fmt.Sprintf("The job keeps failing and has restarted %d times because of: %s.", f.Restarts, firstLine(f.Failure))
+		whole.Cause, whole.Sentence = Failures, fmt.Sprintf(
+			"The job is failing (restarts so far: %d) because of: %s.", f.Restarts, firstLine(f.Failure))
 		whole.Metric, whole.Value, whole.Since = "numRestarts", float64(f.Restarts), f.FailedAt
 	case f.Status != core.JobRunning:
 		whole.Cause, whole.Sentence = Starting, fmt.Sprintf("The job is not running yet: it is %s.", f.Status)

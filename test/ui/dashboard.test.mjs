@@ -86,7 +86,7 @@ const path = (id, ...rest) => "jobs/" + [id, ...rest].join("/");
 test("overview: slots, jobs, and the way to a job", async () => {
   await visit("overview", "", async (page) => {
     const tile = (name) => page.locator(".tile").filter({ hasText: name });
-    await shows(page, tile("Available task slots"), async () => {
+    await shows(page, tile("Available slots"), async () => {
       const o = await cluster.get("/overview"); // the job that has failed may give its slots back just now
       return `${o["slots-available"]} of ${o["slots-total"]}`;
     });

@@ -74,7 +74,7 @@ export function OverviewPage() {
       <Problem of={overview.error ?? jobs.error} />
       {o && (
         <div class="tiles">
-          <Tile name="Available task slots">
+          <Tile name="Available slots">
             {o["slots-available"]} <span class="soft">of {o["slots-total"]}</span>
           </Tile>
           <Tile name="TaskManagers">{o.taskmanagers}</Tile>
