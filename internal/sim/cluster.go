@@ -38,6 +38,7 @@ type Plan struct {
 	Log                 io.Writer // of the components; nil: none
 	Program             *Program  // what the one job runs; nil: simulated tasks, which process nothing
 	Crash               *Crash    // of a process of a Program; nil: none
+	Outage              Outage    // of the registry
 }
 
 // DefaultPlan has a bit of everything, and enough slots when no more than one TaskManager is missing.
@@ -73,6 +74,7 @@ const (
 // cluster is one simulated cluster: JobManagers of which one leads, TaskManagers, clients, and a registry of which a majority never fails.
 type cluster struct {
 	plan    Plan
+	began   time.Time
 	rng     *rand.Rand
 	network *Network
 	world   *world
@@ -120,7 +122,7 @@ func Run(seed uint64, plan Plan) (Report, error) {
 		out = io.Discard
 	}
 	trace := fnv.New64a()
-	c := &cluster{plan: plan, rng: rand.New(rand.NewPCG(seed, 1)), network: newNetwork(), wires: newWires(), world: newWorld(seed, plan.TaskFailures), registry: registry.NewMemory(), trace: io.MultiWriter(trace, out),
+	c := &cluster{plan: plan, began: time.Now(), rng: rand.New(rand.NewPCG(seed, 1)), network: newNetwork(), wires: newWires(), world: newWorld(seed, plan.TaskFailures), registry: registry.NewMemory(), trace: io.MultiWriter(trace, out),
 		log: slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelDebug})), faults: true}
 	if plan.Crash != nil {
 		c.crash = &crasher{plan: *plan.Crash, tms: plan.TaskManagers, network: c.network, workers: map[string]*simulatedProcess{}, started: map[string]int{}}

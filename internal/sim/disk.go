@@ -34,6 +34,8 @@ type Disk struct {
 	written  map[string]bool // folders that have had metadata
 	// Meets decides about each operation before the plan does, and may wait. nil: the plan does alone.
 	Meets func(op storage.Op, name string) error
+	// Corrupts decides whether a read returns a flipped bit. nil: none does.
+	Corrupts func(name string) bool
 	// Vain tells whether a checkpoint was begun by a JobManager that leads no more, and does not count. nil: there is none.
 	Vain func(location string) bool
 }
@@ -96,6 +98,10 @@ func (d *Disk) fault(ctx context.Context, op storage.Op, name string, data []byt
 	}
 	if fail {
 		return nil, fmt.Errorf("%s %s: %w", op, name, errDisk)
+	}
+	if op == storage.OpRead && len(data) > 0 && d.Corrupts != nil && d.Corrupts(name) {
+		data = slices.Clone(data)
+		data[len(data)/2] ^= 1
 	}
 	return data, nil
 }
@@ -202,6 +208,19 @@ func (d *Disk) names(ctx context.Context) ([]string, error) {
 		return nil
 	}
 	return all, below(top, "")
+}
+
+// lose deletes all files, as when the checkpoint directory is moved away, and returns their names.
+func (d *Disk) lose(ctx context.Context) ([]string, error) {
+	top, err := d.plain.Open(ctx, d.scope)
+	if err != nil {
+		return nil, err
+	}
+	names, err := d.names(ctx)
+	for _, name := range names {
+		err = errors.Join(err, top.Delete(ctx, name))
+	}
+	return names, err
 }
 
 // check reads every checkpoint and savepoint that is there with all its files: each must be restorable at any time

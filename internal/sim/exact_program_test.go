@@ -136,6 +136,9 @@ func newExact(seed uint64, dir func() string) *exact {
 		program.Settings["state.backend.pebble.localdir"] = dir()
 	}
 	x.plan = Plan{TaskManagers: 3, Slots: 2, Jobs: 1, Lose: 10, Repeat: 15, Kill: 3, Failover: 2, Program: program}
+	if rng := rand.New(rand.NewPCG(seed, 10)); rng.IntN(5) == 0 {
+		x.plan.Outage = Outage{After: ms(rng, 0, 200), Length: ms(rng, 10, 20_000)}
+	}
 	return x
 }
 
@@ -475,10 +478,11 @@ type exactRecord struct{ Partition, Seq, Key, Count, Version int }
 
 // exactLedger is what was committed.
 type exactLedger struct {
-	partitions []int // how many records each has
-	second     int   // the first partition of the second source
-	keys       int
-	publisher  *publisher // sends the partitions of the first source; nil: they are always the same
+	partitions  []int // how many records each has
+	second      int   // the first partition of the second source
+	keys        int
+	ballastUpTo int        // the number of the first record without ballast; 0: all have it
+	publisher   *publisher // sends the partitions of the first source; nil: they are always the same
 
 	mu        sync.Mutex
 	problems  []error
@@ -573,7 +577,7 @@ func (c *exactCounter) Process(ctx *stream.Context[int, exactRecord], r exactRec
 	n, _ := c.count.Get(ctx)
 	r.Count = n + 1
 	c.count.Set(ctx, r.Count)
-	if c.ballast != nil {
+	if c.ballast != nil && (c.l.ballastUpTo == 0 || r.Seq < c.l.ballastUpTo) {
 		c.ballast.Set(ctx, noise(r.Seq, c.l.ballast))
 	}
 	if r.Seq > 10 && r.Seq%11 == 0 && c.l.fails() {

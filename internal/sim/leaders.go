@@ -59,7 +59,7 @@ func (c *cluster) lead() error {
 		return config
 	}
 	jm.disp = dispatcher.New(dispatcher.Config{
-		Log: log, Registry: reached{c.registry, c.network, jm.name}, Epoch: jm.leader.GetEpoch(), TakeOverTimeout: takeOverTimeout, Storage: files,
+		Log: log, Registry: reached{c.registry, c.network, jm.name, c.inOutage}, Epoch: jm.leader.GetEpoch(), TakeOverTimeout: takeOverTimeout, Storage: files,
 		NewJobMaster: func(job *graph.JobGraph, start dispatcher.Start) (dispatcher.JobMaster, error) {
 			config := configOf(job)
 			start.Apply(&config)

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// registryName is the place in the network of the other members of the registry, a majority of whom never fails.
+	// registryName is the place in the network of the other members of the registry.
 	registryName = "registry"
 	// registryPause is between two tries of a call of which something was lost, registryTimeout how long an answer is waited for.
 	registryPause   = 150*time.Millisecond + 47
@@ -24,6 +24,15 @@ type reached struct {
 	*registry.Memory
 	network    *Network
 	jobManager string
+	silent     func() bool // nothing reaches the registry now
+}
+
+// Outage is a period in which the registry answers nobody, counted from the start of a run.
+type Outage struct{ After, Length time.Duration }
+
+func (c *cluster) inOutage() bool {
+	since := time.Since(c.began) - c.plan.Outage.After
+	return since >= 0 && since < c.plan.Outage.Length
 }
 
 // Commit implements registry.Registry.
@@ -95,7 +104,7 @@ func try[T any](ctx context.Context, r reached, name string, call func() T) (T, 
 				}
 			}})
 		}
-		if _, up := n.alive(r.jobManager); up {
+		if _, up := n.alive(r.jobManager); up && !r.silent() {
 			n.add(&item{what: name, from: r.jobManager, to: registryName, step: before, deliver: arrive, lose: lose, repeat: arrive, abandon: lose})
 		}
 		again := time.NewTimer(registryTimeout)
