@@ -50,6 +50,7 @@ type line struct {
 	Backpressure *backpressured `json:"backpressure,omitempty"`
 	Restored     *restored      `json:"restored,omitempty"`
 	Stalls       *stalls        `json:"sync,omitempty"`
+	Churn        *churned       `json:"churn,omitempty"`
 	Looked       *looked        `json:"dashboard,omitempty"`
 
 	want *outcome // what is right, if the oracle does not know it
@@ -99,7 +100,7 @@ func (l line) rss() float64 {
 }
 
 // workloads are the names that may be given. q5panes is q5 beside a Flink program that shares panes by hand.
-const workloads = "q0 q1 q2 q3 q5 q5panes q7 q8 q11 q18 q20 wordcount latency state start scale failover failover-state backpressure restore sync ha dashboard"
+const workloads = "q0 q1 q2 q3 q5 q5panes q7 q8 q11 q18 q20 wordcount latency state start scale failover failover-state backpressure restore sync ha dashboard churn"
 
 type settings struct {
 	flinkHome, peer, text, expected, out, work string
@@ -118,6 +119,7 @@ type settings struct {
 	variant                                    string // part of the names of those that run
 	kills                                      int
 	under                                      time.Duration // how long backpressure is looked at
+	duration                                   time.Duration // of a churn run
 	restore                                    int64         // bytes of state
 	jobs                                       int           // that a dashboard run looks at
 	faultless                                  faultless
@@ -147,6 +149,7 @@ func main() {
 	flag.StringVar(&s.variant, "variant", "", "only variants with this in their name: worker, TaskManager, heartbeat, unaligned, heap, disk, session")
 	flag.IntVar(&s.kills, "kills", 10, "kills of a failover or ha run; of Flink's leader 5 at most")
 	flag.DurationVar(&s.under, "under", time.Minute, "how long the checkpoints of a backpressure run are looked at")
+	flag.DurationVar(&s.duration, "duration", 30*time.Minute, "length of a churn run")
 	flag.Float64Var(&gigabytes, "gigabytes", 4, "state of a restore run; three times of it must be free on the disk")
 	flag.IntVar(&s.jobs, "jobs", 200, "jobs that a dashboard run looks at")
 	flag.BoolVar(&s.keep, "keep", false, "keep the folder of the clusters with their logs")
@@ -350,7 +353,7 @@ func cases(job string, s settings) []bcase {
 		for _, how := range []string{aligned, unaligned} {
 			cs = append(cs, bcase{job: job, setup: "2x1", variant: how})
 		}
-	case "restore":
+	case "restore", "churn":
 		cs = append(cs, bcase{job: job, setup: "1x2", oursOnly: true})
 	case "sync":
 		for _, where := range []string{"heap", "disk"} {
@@ -438,7 +441,7 @@ func (e expectations) check(ctx context.Context, l *line, s settings) error {
 	switch {
 	case l.want != nil:
 		want = *l.want
-	case slices.Contains([]string{"latency", "state", "start", "scale", "backpressure", "sync", "ha", "dashboard"}, l.Job): // as many results as there is time for, or none
+	case slices.Contains([]string{"latency", "state", "start", "scale", "backpressure", "sync", "ha", "dashboard", "churn"}, l.Job): // as many results as there is time for, or none
 		return nil
 	case l.Job == "wordcount":
 		if err := json.Unmarshal(e["wordcount"], &want); err != nil {

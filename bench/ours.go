@@ -43,6 +43,8 @@ func runOurs(ctx context.Context, s settings, c bcase) ([]line, error) {
 		return restoreRun(ctx, s, c)
 	case "sync":
 		return syncRun(ctx, s, c)
+	case "churn":
+		return churnRun(ctx, s, c)
 	case "dashboard":
 		return dashboardRun(ctx, s, c)
 	}

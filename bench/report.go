@@ -66,6 +66,8 @@ func figures(ls []line) string {
 	case "sync":
 		st := ls[len(ls)-1].Stalls
 		return fmt.Sprintf("1 M keys per subtask, %d snapshots: tasks stood still for p50 %d ms, p99 %d, max %d; %s", st.Snapshots, st.P50, st.P99, st.Max, other)
+	case "churn":
+		return ls[len(ls)-1].Churn.String()
 	case "dashboard":
 		k := ls[len(ls)-1].Looked
 		var text strings.Builder

@@ -167,7 +167,7 @@ var (
 
 	// Job store.
 	JobStoreExpirationTime = Option[time.Duration]{Key: "jobstore.expiration-time", Type: seconds(), Default: time.Hour, Doc: "Retention of ended jobs; a plain number means seconds"}
-	JobStoreMaxCapacity    = Option[int]{Key: "jobstore.max-capacity", Type: integer(0, infinite), Default: infinite, Doc: "Ended jobs kept"}
+	JobStoreMaxCapacity    = Option[int]{Key: "jobstore.max-capacity", Type: integer(0, infinite), Default: 1000, Doc: "Ended jobs kept (Flink: unlimited)"}
 	JobStoreCacheSize      = Option[MemorySize]{Key: "jobstore.cache-size", Type: memory(0), Default: 50 << 20, Doc: "Total size of ended jobs kept"}
 	JobManagerArchiveFSDir = Option[string]{Key: "jobmanager.archive.fs.dir", Type: text(), Optional: true, Doc: "Directory for archives of ended jobs"}
 	BlobStorageDirectory   = Option[string]{Key: "blob.storage.directory", Type: text(), Optional: true, Doc: "Directory for job binaries"}

@@ -44,6 +44,7 @@ type Endpoint struct {
 	mu      sync.Mutex
 	queue   []func()
 	closed  bool
+	timers  map[*timer]struct{} // that are pending
 	onPanic func(cause any, stack []byte)
 }
 
@@ -122,6 +123,10 @@ func (e *Endpoint) OnPanic(handle func(cause any, stack []byte)) {
 func (e *Endpoint) Retire() {
 	e.mu.Lock()
 	e.closed = true
+	for t := range e.timers {
+		t.stop()
+	}
+	e.timers = nil
 	e.mu.Unlock()
 	e.cancel(core.E("work", core.Canceled, e.name, ErrClosed))
 }
@@ -175,17 +180,55 @@ func (e *Endpoint) signal() {
 // not run afterwards, not even if d had passed already.
 func (e *Endpoint) After(d time.Duration, fn func()) (stop func()) {
 	var stopped atomic.Bool
-	timer := time.AfterFunc(d, func() {
+	t := &timer{}
+	forget := func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		t.stop()
+		delete(e.timers, t)
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.closed {
+		return func() {}
+	}
+	t.start(d, func() {
+		forget()
 		e.Run(func() {
 			if !stopped.Load() {
 				fn()
 			}
 		})
 	})
+	if e.timers == nil {
+		e.timers = map[*timer]struct{}{}
+	}
+	e.timers[t] = struct{}{}
 	return func() {
 		stopped.Store(true)
-		timer.Stop()
+		forget()
 	}
+}
+
+// timer lets go of its function when it is stopped. The runtime may keep a stopped time.Timer for long, and the function
+// usually refers to a whole JobMaster.
+type timer struct {
+	runtime *time.Timer
+	fire    atomic.Pointer[func()]
+}
+
+func (t *timer) start(d time.Duration, fire func()) {
+	t.fire.Store(&fire)
+	t.runtime = time.AfterFunc(d, func() {
+		if fire := t.fire.Load(); fire != nil {
+			(*fire)()
+		}
+	})
+}
+
+func (t *timer) stop() {
+	t.fire.Store(nil)
+	t.runtime.Stop()
 }
 
 // Assert panics when it is not called on the main goroutine. Methods that change a component's state begin with it.
@@ -201,10 +244,7 @@ func (e *Endpoint) Assert() {
 // get an error of kind Unavailable, the ctx of Await work ends, and Close returns when all of that work has returned.
 // It is idempotent. The main goroutine cannot close its own endpoint: its owner does.
 func (e *Endpoint) Close() error {
-	e.mu.Lock()
-	e.closed = true
-	e.mu.Unlock()
-	e.cancel(core.E("work", core.Canceled, e.name, ErrClosed))
+	e.Retire()
 	e.signal()
 	<-e.stopped
 	e.work.Wait()

@@ -20,12 +20,15 @@ const (
 	CommandVersion = 1
 	// MaxCommand is how many bytes a command may have: it travels in one message, and every member keeps it in memory.
 	MaxCommand = 8 << 20
-	// Remembered is how many outcomes of commands, and how many revisions of changes, are kept.
+	// Remembered is how many outcomes of commands are kept.
 	Remembered = 64 << 10
 
-	maxName         = 1024     // bytes
-	maxChecks       = 4096     // and operations
-	maxHistoryBytes = 64 << 20 // of values that changes keep alive
+	maxName   = 1024 // bytes
+	maxChecks = 4096 // and operations
+
+	// Bounds of the history. It keeps the graphs and results of deleted jobs alive, and a watch that misses it reads again.
+	maxHistory      = 4096 // revisions
+	maxHistoryBytes = 16 << 20
 )
 
 type commandID [16]byte
@@ -302,7 +305,7 @@ func (h *history) add(e *pb.RegistryEntry) {
 
 // forget drops the changes of old revisions, whole revisions at a time.
 func (h *history) forget(now int64) {
-	for h.first < len(h.changes) && (now-h.changes[h.first].GetRevision() >= Remembered || h.bytes > maxHistoryBytes && h.changes[h.first].GetRevision() < now) {
+	for h.first < len(h.changes) && (now-h.changes[h.first].GetRevision() >= maxHistory || h.bytes > maxHistoryBytes && h.changes[h.first].GetRevision() < now) {
 		h.horizon = h.changes[h.first].GetRevision()
 		for h.first < len(h.changes) && h.changes[h.first].GetRevision() == h.horizon {
 			h.bytes -= sizeOf(h.changes[h.first])

@@ -293,12 +293,12 @@ func TestR13_ChangesAreForgottenWhole(t *testing.T) {
 	for i := range commands {
 		apply(i)
 	}
-	if _, _, known := f.Changes(topics, "", commands-Remembered-1, 0); known {
+	if _, _, known := f.Changes(topics, "", commands-maxHistory-1, 0); known {
 		t.Error("changes are known that should be forgotten")
 	}
-	changed, upTo, known := f.Changes(topics, "", commands-Remembered, 0)
-	if !known || upTo != commands || len(changed) != 2*Remembered {
-		t.Errorf("%d changes up to %d (%t), want %d", len(changed), upTo, known, 2*Remembered)
+	changed, upTo, known := f.Changes(topics, "", commands-maxHistory, 0)
+	if !known || upTo != commands || len(changed) != 2*maxHistory {
+		t.Errorf("%d changes up to %d (%t), want %d", len(changed), upTo, known, 2*maxHistory)
 	}
 	// An answer ends between two commands.
 	some, upTo, _ := f.Changes(topics, "", commands-10, 150)
