@@ -23,45 +23,31 @@ func Bulk[T any](
 ) stream.Source[T] {
 	c := newConfig(path, opts)
 	c.whole = true
-	return sourceOf[T](c, name, func(parts partReader) splitReader {
+	return sourceOf[T](c, name, func(parts *partReader) splitReader {
 		return &bulkReader[T]{partReader: parts, openRows: open}
 	})
 }
 
 type bulkReader[T any] struct {
-	partReader
+	*partReader
 	openRows func(f io.ReaderAt, size, row int64) (BulkReader[T], error)
-	rows     BulkReader[T]
-	row      int64
+	rows     BulkReader[T] // of the open part
+	row      int64         // rows of it that were read
 }
 
 func (r *bulkReader[T]) read(v any) (int64, stream.Status, error) {
 	for {
 		var err error
-		if r.rows == nil {
-			if err = r.next(); errors.Is(err, errNoMoreParts) {
-				return 0, stream.End, nil
-			}
-			if err == nil {
-				r.row = max(r.resumed(), 0)
-				if r.rows, err = r.openRows(r.open.file, r.open.Size, r.row); err == nil {
-					continue
-				}
-				r.rows, err = nil, fmt.Errorf("%s: %w", r.open.Path, err)
-			}
-			err = r.bad(err)
-		} else {
+		if r.rows != nil {
 			r.row++
 			if err = r.rows.Next(v.(*T)); err == nil {
 				return stream.NoTimestamp, stream.Record, nil
 			}
-			if bad, ok := errors.AsType[*stream.BadRecord](err); ok {
-				err = r.badRecord(fmt.Errorf("%s, row %d: %w", r.open.Path, r.row, bad.Err), string(bad.Raw))
-			} else if _ = r.Close(); err == io.EOF { //nolint:errorlint // a wrapped one is a truncated file
-				err = nil
-			} else {
-				err = r.bad(fmt.Errorf("row %d: %w", r.row, err))
-			}
+			err = r.handle(err)
+		} else if len(r.parts) == 0 {
+			return 0, stream.End, nil
+		} else if err = r.beginPart(); err != nil {
+			err = errors.Join(r.badFile(err), r.Close())
 		}
 		if err != nil {
 			return 0, 0, err
@@ -69,11 +55,42 @@ func (r *bulkReader[T]) read(v any) (int64, stream.Status, error) {
 	}
 }
 
-func (r *bulkReader[T]) Position() ([]byte, error) { return r.position(r.rows != nil, r.row) }
+func (r *bulkReader[T]) beginPart() error {
+	at, err := r.openNext()
+	if err != nil {
+		return err
+	}
+	r.row = max(at.Offset, 0)
+	rows, err := r.openRows(r.open.file, r.open.Size, r.row)
+	if err != nil {
+		return fmt.Errorf("%s: %w", shown(r.open.Path), err)
+	}
+	r.rows = rows
+	return nil
+}
+
+// handle returns nil if reading continues after an error of the BulkReader.
+func (r *bulkReader[T]) handle(err error) error {
+	where := fmt.Sprintf("%s, row %d", shown(r.open.Path), r.row)
+	if bad, ok := errors.AsType[*stream.BadRecord](err); ok {
+		return r.badRecord(fmt.Errorf("%s: %w", where, bad.Err), bad.Raw)
+	}
+	defer r.Close()
+	if err == io.EOF { //nolint:errorlint // a wrapped one is a truncated file
+		if err = r.open.check(); err == nil {
+			return nil
+		}
+	}
+	return r.badFile(fmt.Errorf("%s: %w", where, err))
+}
+
+func (r *bulkReader[T]) Position() ([]byte, error) { return r.position(position{Offset: r.row}) }
+
+func (*bulkReader[T]) ResumesSlowly() bool { return true }
 
 func (r *bulkReader[T]) Close() error {
 	if r.rows != nil {
-		_ = r.rows.Close()
+		_ = r.rows.Close() // nothing was written
 		r.rows = nil
 	}
 	return r.partReader.Close()
@@ -92,44 +109,35 @@ type BulkWriter[T any] interface {
 func WriteBulk[T any](
 	dir, suffix string, create func(w io.Writer) (BulkWriter[T], error), opts ...SinkOption,
 ) stream.Sink[T] {
-	c := &sinkConfig{dir: dir, rollSize: DefaultRollSize, suffix: suffix}
-	for _, o := range opts {
-		o(c)
+	c := newSinkConfig(dir, suffix, opts)
+	if c.compression != 0 {
+		c.faults = append(c.faults, "Compress is for text formats: a bulk format compresses its own content")
 	}
-	return func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
-		p, err := openParts(ctx, c, nil)
-		if err != nil {
-			return nil, err
-		}
-		return &bulkWriter[T]{parts: p, create: create}, nil
-	}
+	return sinkOf(c, func(out *output, partition partitioner[T]) stream.Writer[T] {
+		return &bulkWriter[T]{output: out, partition: partition, create: create}
+	})
 }
 
 type bulkWriter[T any] struct {
-	*parts
-	create func(w io.Writer) (BulkWriter[T], error)
-	rows   BulkWriter[T]
+	*output
+	partition partitioner[T]
+	create    func(w io.Writer) (BulkWriter[T], error)
 }
 
-type partBuffer struct{ *parts }
-
-func (b partBuffer) Write(p []byte) (int, error) {
-	b.buf = append(b.buf, p...)
-	return len(p), nil
-}
-
-func (w *bulkWriter[T]) Write(v *T) (err error) {
-	if err := w.begin(); err != nil {
+func (w *bulkWriter[T]) Write(v *T) error {
+	p, err := w.partition.partFor(w.output, v)
+	if err != nil {
 		return err
 	}
-	if w.footer == nil {
-		if w.rows, err = w.create(partBuffer{w.parts}); err != nil {
-			return w.fail(err)
+	if p.footer == nil {
+		rows, err := w.create(p)
+		if err != nil {
+			return w.fail(fmt.Errorf("begin part file: %w", err))
 		}
-		w.footer = w.rows
+		p.footer = rows
 	}
-	if err := w.rows.Write(v); err != nil {
-		return w.fail(err)
+	if err := p.footer.(BulkWriter[T]).Write(v); err != nil {
+		return w.fail(fmt.Errorf("write part file: %w", err))
 	}
-	return w.end()
+	return w.wrote(p)
 }

@@ -1,209 +1,242 @@
 package file
 
 import (
-	"bufio"
-	"encoding/csv"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
-	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/flink-go/flink-go/api/stream"
-	"github.com/flink-go/flink-go/connectors/internal/lines"
+	"github.com/flink-go/flink-go/internal/csvcodec"
 )
 
-// CSV reads files of comma-separated values (RFC 4180) into structs. The first record of each file names the
-// columns; a column goes into the field whose tag names it, `csv:"name"`, or whose name it has, whatever the case.
-// Columns without a field are left out; a field without a column is a fault of the file unless its tag says
-// `csv:"name,omitempty"`. Fields are strings, numbers, bools, time.Duration and what has the methods of
-// encoding.TextMarshaler and TextUnmarshaler, time.Time among them.
+// maxTitleRows is how many rows may precede the header.
+const maxTitleRows = 100
+
+// CSV reads files of comma-separated values (RFC 4180) into structs. Paths are as for Lines.
 //
-// A record may go over several lines, so a file cannot be cut: one subtask reads all of it. Paths are as for Lines.
+// The header of a file is its first row that names the fields; title rows above it are skipped. It also shows whether
+// commas, semicolons, tabs or bars separate the columns. A column goes into the field whose tag names it, `csv:"name"`,
+// or whose name it has, whatever the case. Columns without a field are left out; a field without a column is a fault of
+// the file unless its tag says `csv:"name,omitempty"`, which also allows empty cells.
+//
+// Fields are strings, numbers, bools, time.Time, time.Duration, types with the methods of encoding.TextMarshaler and
+// TextUnmarshaler, and pointers to these, which are nil for an empty cell.
+//
+// A record may span lines, so one subtask reads all of a file, unless SingleLineRecords is set.
 func CSV[T any](path string, opts ...Option) stream.Source[T] {
 	c := newConfig(path, opts)
-	c.checkUTF8, c.whole = true, true
-	columns, err := columnsOf(reflect.TypeFor[T]())
+	c.whole = c.whole || !c.singleLine
+	schema, err := csvcodec.For[T](c.csv)
 	if err != nil {
 		c.faults = append(c.faults, err.Error())
 	}
-	return sourceOf[T](c, "CSV", func(parts partReader) splitReader {
-		return &csvReader{partReader: parts, columns: columns}
-	})
+	return textSource[T](c, "CSV", func() textFormat { return &csvFormat{c: c, schema: schema} })
 }
 
-// csvReader reads the records of the files of a split.
-type csvReader struct {
-	partReader
-	columns []column
-	src     *budget
-	csv     *csv.Reader // of the open part
-	fields  []*column   // by column of the open part, nil for one that is left out
+// Comma sets the separator of CSV files, in place of the one that their header shows.
+func Comma(r rune) Option { return func(c *config) { c.csv.Comma = r } }
+
+// DecimalComma makes the comma the decimal separator of CSV numbers, and the point that of thousands.
+func DecimalComma() Option { return func(c *config) { c.csv.DecimalComma = true } }
+
+// NoHeader says that CSV files have no header, and names their columns. Without names they are the fields of the struct
+// in their order.
+func NoHeader(columns ...string) Option {
+	return func(c *config) { c.noHeader, c.csv.Columns = true, append([]string(nil), columns...) }
 }
 
-// budget limits how much one record may take from the source: an open quote would otherwise read all of it.
-type budget struct {
-	src   io.Reader
-	left  int64
-	read  int64
-	limit int
+// SingleLineRecords says that no CSV cell holds a line break, so that several subtasks can share a large file. A line
+// that ends inside quotes is then a bad record.
+func SingleLineRecords() Option { return func(c *config) { c.singleLine = true } }
+
+type csvFormat struct {
+	*text
+	c       *config
+	schema  *csvcodec.Schema
+	decoder *csvcodec.Decoder
+	line    int64 // of the next record; of no use unless the part begins the file
 }
 
-func (b *budget) Read(p []byte) (int, error) {
-	if b.left <= 0 {
-		return 0, &lines.TooLongError{Limit: b.limit}
+func (f *csvFormat) begin(t *text, at position) error {
+	f.text, f.line = t, 1
+	// Cells may hold \n in a file whose records end with \r.
+	if end := bytes.IndexAny(t.head, "\r\n"); end >= 0 && t.head[end] == '\r' {
+		if rest := bytes.TrimLeft(t.head[end:], "\r"); len(rest) > 0 && rest[0] != '\n' {
+			t.lineEnd = '\r'
+		}
 	}
-	n, err := b.src.Read(p)
-	b.left -= int64(n)
-	b.read += int64(n)
-	return n, err
+	if err := t.scanFrom(0); err != nil {
+		return err
+	}
+	if f.c.noHeader {
+		f.decoder = f.schema.NewDecoder()
+	} else if err := f.findHeader(); err != nil {
+		if _, unavailable := errors.AsType[storageError](err); t.From > 0 && !unavailable {
+			return errOtherPart
+		}
+		return err
+	}
+	if at.Offset >= 0 && at.Line == 0 && t.From == 0 && bytes.HasPrefix(t.head, []byte(bom)) {
+		at.Offset += int64(len(bom)) // positions without a line did not count it
+	}
+	if t.From > t.scan.Place() || t.stream == nil && at.Offset > t.scan.Place() && (at.Line > 0 || t.From > 0) {
+		f.line = at.Line
+		return t.scanPart(at.Offset)
+	}
+	for t.scan.Place() < at.Offset {
+		if _, err := f.nextLine(); err != nil && !isTooLong(err) {
+			return truncatedIfEOF(err)
+		}
+	}
+	t.stopAtEnd()
+	return nil
 }
 
-func (b *budget) renew() { b.left = int64(b.limit) }
+func (f *csvFormat) describe(p *position) {
+	if f.From == 0 {
+		p.Line = f.line
+	}
+}
 
-// read reads the next record that fits *v.
-func (r *csvReader) read(v any) (int64, stream.Status, error) {
-	for {
-		var err error
-		if r.csv == nil {
-			err = r.nextFile()
-			if errors.Is(err, errNoMoreParts) {
-				return 0, stream.End, nil
-			}
-		} else {
-			err = r.record(v)
-			switch {
-			case err == nil:
-				return stream.NoTimestamp, stream.Record, nil
-			case errors.Is(err, io.EOF):
-				r.csv = nil
-				if err = r.open.ended(r.src.read); err == nil {
-					continue
-				}
-				err = r.open.fault(r.src.read, err)
-			case r.csv != nil:
-				if err = r.badRecord(err, ""); err != nil {
-					return 0, 0, err
-				}
-			}
+func (f *csvFormat) nextLine() (string, error) {
+	line, err := f.scan.Next()
+	f.line++
+	if f.scan.Offset() == 0 {
+		line = strings.TrimPrefix(line, bom)
+	}
+	if f.lineEnd == '\r' {
+		return strings.TrimPrefix(line, "\n"), err
+	}
+	return strings.TrimSuffix(line, "\r"), err // Python on Windows ends lines with \r\r\n
+}
+
+// findHeader reads up to the header. If there is none, the error is about the row that came closest.
+func (f *csvFormat) findHeader() error {
+	var closest error
+	for rows, most := 0, -1; rows < maxTitleRows; {
+		line, err := f.nextLine()
+		if errors.Is(err, io.EOF) {
+			break
 		}
 		if err != nil {
-			if err = r.bad(err); err != nil {
-				return 0, 0, err
+			return fmt.Errorf("header: %w", err)
+		}
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
+		rows++
+		rest := ""
+		if strings.Count(line, `"`)%2 == 1 {
+			rest, _ = f.continuation() // without one, the line is no header
+		}
+		decoder, found, err := f.schema.MatchHeader(joinLines(line, rest))
+		if err == nil {
+			f.decoder = decoder
+			f.skip(rest)
+			return nil
+		}
+		if found > most {
+			closest, most = fmt.Errorf("header: %w", withRemedy(err)), found
+			if found == 0 {
+				closest = fmt.Errorf("%w; see file.NoHeader and file.Comma", closest)
 			}
 		}
 	}
+	return closest // nil for a file without text, of which next finds the end
 }
 
-// nextFile opens the next file and reads its header.
-func (r *csvReader) nextFile() error {
-	if err := r.next(); err != nil {
-		return err
+func withRemedy(err error) error {
+	if errors.Is(err, csvcodec.ErrNotUTF8) {
+		return fmt.Errorf("%w: %s", err, encodingRemedy)
 	}
-	r.src = &budget{src: r.open.src, limit: r.c.lineLimit}
-	r.src.renew()
-	in := bufio.NewReaderSize(r.src, 64<<10)
-	if b, err := in.Peek(len(bom)); err == nil && string(b) == bom {
-		_, _ = in.Discard(len(bom)) // what Peek has shown
-	}
-	r.csv = csv.NewReader(in)
-	r.csv.Comma, r.csv.ReuseRecord = r.c.comma, true
-	header, err := r.csv.Read()
-	if err == nil {
-		err = r.match(header)
-	}
-	begin := r.resumed()
-	switch {
-	case err == nil:
-		return r.skipTo(begin)
-	case errors.Is(err, io.EOF):
-		r.csv = nil // an empty file
-		return nil
-	default:
-		r.csv = nil
-		return r.open.fault(0, fmt.Errorf("header: %w", err))
-	}
+	return err
 }
 
-// Position implements stream.Positioner: the start of the next record.
-func (r *csvReader) Position() ([]byte, error) {
-	if r.csv == nil {
-		return r.position(false, 0)
-	}
-	return r.position(true, r.csv.InputOffset())
-}
-
-// skipTo reads again what comes before a place, so that lines are counted.
-func (r *csvReader) skipTo(place int64) error {
-	for r.csv.InputOffset() < place {
-		r.src.renew()
-		if _, err := r.csv.Read(); err != nil {
-			if _, ok := errors.AsType[*csv.ParseError](err); !ok {
-				err = r.open.fault(r.csv.InputOffset(), err)
-				r.csv = nil
-				return err
-			}
+func (f *csvFormat) next(v any) error {
+	for {
+		line, err := f.nextLine()
+		if err != nil {
+			return err
 		}
+		// The copy keeps a record from holding on to the whole chunk.
+		if err = f.decoder.Decode(strings.Clone(line), v); err == nil {
+			return nil
+		}
+		offset, number := f.scan.Offset(), f.line-1
+		if errors.Is(err, csvcodec.ErrOpenQuote) && !f.c.singleLine {
+			line, err = f.decodeLines(line, err, v)
+		}
+		switch _, syntax := errors.AsType[*csvcodec.SyntaxError](err); {
+		case err == nil:
+			return nil
+		case errors.Is(err, csvcodec.ErrNoRecord):
+			continue
+		case f.From > 0:
+		case syntax:
+			err = fmt.Errorf("line %d, %w", number, err)
+		default:
+			err = fmt.Errorf("line %d: %w", number, err)
+		}
+		return &recordError{offset, line, withRemedy(err)}
 	}
-	return nil
 }
 
-// match finds the fields of the columns.
-func (r *csvReader) match(header []string) error {
-	r.fields = make([]*column, len(header))
-	for i := range r.columns {
-		c := &r.columns[i]
-		at := slices.Index(header, c.name)
-		if at < 0 {
-			at = slices.IndexFunc(header, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), c.name) })
-		}
-		switch {
-		case at >= 0:
-			r.fields[at] = c
-		case !c.optional:
-			return fmt.Errorf("no column %q among %q", c.name, header)
-		}
-	}
-	return nil
-}
-
-// record reads one record into *v.
-func (r *csvReader) record(v any) error {
-	start := r.csv.InputOffset()
-	r.src.renew()
-	cells, err := r.csv.Read()
+// decodeLines decodes the record that begins with a line that ends inside quotes. If the lines up to the next quote
+// make no well-formed record, only the first is bad, and the others are read as records of their own.
+func (f *csvFormat) decodeLines(first string, openQuote error, v any) (record string, err error) {
+	rest, err := f.continuation()
 	if errors.Is(err, io.EOF) {
-		return err
+		return first, openQuote
 	}
 	if err != nil {
-		if p, ok := errors.AsType[*csv.ParseError](err); !ok {
-			r.csv = nil // the rest of the file cannot be read
-		} else {
-			err = fmt.Errorf("line %d, column %d: %w", p.Line, p.Column, p.Err)
-		}
-		return r.open.fault(start, err)
+		return first, fmt.Errorf("%w: %w", openQuote, err)
 	}
-	to := reflect.ValueOf(v).Elem()
-	to.SetZero() // nothing of the record before may show through
-	for i, cell := range cells {
-		c := r.fields[i]
-		switch {
-		case c == nil, cell == "" && c.optional:
-			continue
-		case !utf8.ValidString(cell):
-			err = fmt.Errorf("column %q: not valid UTF-8", c.name)
-		default:
-			field := to.FieldByIndex(c.index)
-			if err = c.set(field, cell); err != nil {
-				err = cellError(c.name, cell, field.Type(), err)
+	record = joinLines(first, rest)
+	err = f.decoder.Decode(record, v)
+	if _, malformed := errors.AsType[*csvcodec.SyntaxError](err); malformed {
+		return first, fmt.Errorf("%w, or the record that continues on the next lines is malformed (%w)", openQuote, err)
+	}
+	f.skip(rest)
+	return record, err
+}
+
+// continuation returns the unread lines up to the first that ends outside quotes, without consuming them.
+func (f *csvFormat) continuation() (string, error) {
+	for from, quotes := 0, 1; ; {
+		unread := f.scan.Unread()
+		for from < len(unread) && from <= f.limit {
+			line := unread[from:]
+			end := strings.IndexByte(line, f.lineEnd)
+			if end >= 0 {
+				line = line[:end+1]
+			}
+			from, quotes = from+len(line), quotes+strings.Count(line, `"`)
+			if end >= 0 && quotes%2 == 0 && from <= f.limit {
+				return unread[:from], nil
 			}
 		}
-		if err != nil {
-			line, _ := r.csv.FieldPos(i)
-			return r.open.fault(start, fmt.Errorf("line %d: %w", line, err))
+		if from > f.limit {
+			return "", fmt.Errorf("the record is longer than %d bytes; see file.LineLimit", f.limit)
+		}
+		if err := f.scan.ReadMore(); errors.Is(err, io.EOF) && quotes%2 == 0 {
+			return unread, nil
+		} else if err != nil {
+			return "", err
 		}
 	}
-	return nil
+}
+
+func (f *csvFormat) skip(lines string) {
+	f.scan.Skip(len(lines))
+	f.line += int64(strings.Count(lines, string(f.lineEnd)))
+}
+
+// joinLines makes a record of its lines, with \n between them as encoding/csv has it.
+func joinLines(first, rest string) string {
+	if rest == "" {
+		return first
+	}
+	return first + "\n" + strings.ReplaceAll(strings.TrimRight(rest, "\r\n"), "\r\n", "\n")
 }

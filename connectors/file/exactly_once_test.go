@@ -22,9 +22,14 @@ import (
 // visible returns the lines of all files that a reader of the directory sees, sorted.
 func visible(t testing.TB, dir string) []string {
 	t.Helper()
+	return visibleOf(t, list(t, dir))
+}
+
+func visibleOf(t testing.TB, files map[string]string) []string {
+	t.Helper()
 	var all []string
-	for name, content := range list(t, dir) {
-		if !hidden(name) {
+	for name, content := range files {
+		if !hidden(filepath.Base(name)) {
 			if content != "" && !strings.HasSuffix(content, "\n") {
 				t.Errorf("%s is visible in the middle of a line: %q", name, content)
 			}
@@ -232,18 +237,19 @@ func TestAPartThatCannotBeSyncedFailsTheAttempt(t *testing.T) {
 
 // TestAPolicyDoesNotHideAFullDisk: what was accepted before would be missing in a checkpoint that is complete.
 func TestAPolicyDoesNotHideAFullDisk(t *testing.T) {
-	var p *parts
+	var out *output
 	w, err := connectortest.OpenSink(t, func(ctx *stream.RuntimeContext) (stream.Writer[string], error) {
 		sink, err := WriteLines[string](t.TempDir())(ctx)
 		if err == nil {
-			p = sink.(*writer[string]).parts
+			out = sink.(*writer[string]).output
 		}
 		return sink, err
 	}, connectortest.Place{Skip: true}, nil)
 	must(t, err)
 	must(t, w.Write("accepted"))
+	p := out.latest
 	file := p.file
-	p.file, err = os.Open(p.name) // takes nothing
+	p.file, err = os.Open(file.Name()) // takes nothing
 	must(t, err)
 	must(t, w.Write(strings.Repeat("x", bufferSize)))
 	must(t, p.file.Close())
@@ -304,6 +310,7 @@ func TestAForeignTransactionIsRefused(t *testing.T) {
 		`{"dir":"/etc","file":"passwd","suffix":".txt"}`,
 		`{"dir":"/etc","file":"../.part-0-0.x.pending","suffix":".txt"}`,
 		`{"dir":"/etc","file":".part-0-0.x.pending","suffix":"/../../x"}`,
+		`{"dir":"/etc","file":".part-0-0.x.pending","name":"../part-0"}`,
 		`{`,
 	} {
 		m := &snapshot.Memory{}
@@ -401,7 +408,7 @@ func TestAPartIsPublishedOnce(t *testing.T) {
 		var attempts sync.WaitGroup
 		for range 2 {
 			attempts.Go(func() {
-				if err := p.publish(); err != nil && !errors.Is(err, errLost) {
+				if err := (localFiles{}).publish(t.Context(), dir, &p); err != nil && !errors.Is(err, errLost) {
 					t.Error(err)
 				}
 			})
@@ -418,14 +425,36 @@ func TestAPartIsPublishedOnce(t *testing.T) {
 // attempts end and with whatever parallelism they go on, each record that the last completed checkpoint covers is
 // visible exactly once, and no other.
 func TestExactlyOnceUnderAnyCrash(t *testing.T) {
+	t.Run("local", func(t *testing.T) {
+		checkExactlyOnce(t, func() (testing.TB, string, func() map[string]string) {
+			dir := inMemory(t)
+			return t, dir, func() map[string]string { return list(t, dir) }
+		})
+	})
+	byLastDigit := PartitionBy("last", func(r string) string { return r[len(r)-1:] })
+	t.Run("partitioned", func(t *testing.T) {
+		checkExactlyOnce(t, func() (testing.TB, string, func() map[string]string) {
+			dir := inMemory(t)
+			return t, dir, func() map[string]string { return list(t, dir) }
+		}, byLastDigit, MaxOpenPartitions(2))
+	})
+	t.Run("remote", func(t *testing.T) {
+		checkExactlyOnce(t, func() (testing.TB, string, func() map[string]string) {
+			b := newBucket(nil)
+			return b.linkedTo(t), "mem://bucket/out", b.contents
+		}, byLastDigit)
+	})
+}
+
+func checkExactlyOnce(t *testing.T, newDir func() (testing.TB, string, func() map[string]string), opts ...SinkOption) {
 	rapid.Check(t, func(rt *rapid.T) {
-		dir := inMemory(t)
+		t, dir, contents := newDir()
 		attempt, parallelism := 0, rapid.IntRange(1, 3).Draw(rt, "parallelism")
 		var tasks []*connectortest.Writing[string]
 		open := func(r *snapshot.Restored) {
 			tasks = nil
 			for i := range parallelism {
-				w, err := connectortest.OpenSink(t, WriteLines[string](dir, RollSize(20)), connectortest.Place{Subtask: i, Parallelism: parallelism, Attempt: attempt}, r)
+				w, err := connectortest.OpenSink(t, WriteLines[string](dir, append(opts, RollSize(20))...), connectortest.Place{Subtask: i, Parallelism: parallelism, Attempt: attempt}, r)
 				if err != nil {
 					rt.Fatal(err)
 				}
@@ -508,11 +537,11 @@ func TestExactlyOnceUnderAnyCrash(t *testing.T) {
 		for i := range next {
 			want = append(want, fmt.Sprintf("r%04d", i))
 		}
-		if got := visible(t, dir); !slices.Equal(got, want) {
+		if got := visibleOf(t, contents()); !slices.Equal(got, want) {
 			rt.Fatalf("visible\n%q\nwant\n%q", got, want)
 		}
-		for name := range list(t, dir) {
-			if hidden(name) {
+		for name := range contents() {
+			if hidden(filepath.Base(name)) {
 				rt.Fatalf("%s is left", name)
 			}
 		}

@@ -46,7 +46,7 @@ func TestBadRecordsBecomeDeadLetters(t *testing.T) {
 		t.Errorf("names %s", got)
 	}
 	slices.Sort(raw)
-	if want := []string{"", "oops", "{\"Name\":\"\xff\"}"}; !slices.Equal(raw, want) {
+	if want := []string{"d", "oops", "{\"Name\":\"\xff\"}"}; !slices.Equal(raw, want) {
 		t.Errorf("raw records %q, want %q", raw, want)
 	}
 	for _, want := range []string{path + ", byte 13: ", path + ", byte 31: not valid UTF-8", table + ", byte 14: line 3, column 1: "} {

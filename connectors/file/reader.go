@@ -1,57 +1,55 @@
 package file
 
 import (
-	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"strings"
-	"unicode/utf8"
-
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/zstd"
+	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/internal/lines"
+	"github.com/flink-go/flink-go/internal/csvcodec"
+	"github.com/flink-go/flink-go/internal/drops"
 )
-
-const (
-	bom           = "\ufeff"
-	maxZstdWindow = 128 << 20 // what zstd --long makes at most
-)
-
-// errBadRecord marks errors after which the next record can still be read.
-type errBadRecord struct{ error }
-
-func (e errBadRecord) Unwrap() error { return e.error }
 
 // partReader opens the parts of a split one after the other and applies the policy to what is wrong with them.
 type partReader struct {
-	ctx   *stream.RuntimeContext
-	c     *config
-	parts []part // those that were not opened yet
-	all   int    // parts of the split
-	begin int64  // place in the text at which the next part is begun, -1: its start
-	open  *openPart
+	ctx    *stream.RuntimeContext
+	c      *config
+	parts  []part   // those that were not opened yet
+	all    int      // parts of the split
+	resume position // in the next part
+	open   *openPart
 }
 
 // openPart is a file that is being read.
 type openPart struct {
 	part
-	file   *os.File
-	src    io.Reader // of the decompressed bytes
-	closer func()    // of the decompressor
+	file   inputFile
+	remote *remoteFile // file, unless it is local
+}
+
+// position is where reading a split continues.
+type position struct {
+	Part int `json:"part"` // which part of the split
+	// Offset is in the text of its file as UTF-8, or the row of a bulk format; -1: at the start of the part.
+	Offset  int64 `json:"offset"`
+	Line    int64 `json:"line,omitempty"`    // of CSV, from 1, if the part begins the file
+	InArray bool  `json:"inArray,omitempty"` // of JSON
+
+	// A watched file as it was when reading began.
+	Size     int64     `json:"size,omitempty"`
+	Modified time.Time `json:"modified,omitzero"`
 }
 
 // newPartReader reads the parts of a split, from its position on.
-func newPartReader(ctx *stream.RuntimeContext, c *config, split stream.Split) (partReader, error) {
+func newPartReader(ctx *stream.RuntimeContext, c *config, split stream.Split) (*partReader, error) {
 	parts, err := parseSplit(split)
 	if err != nil {
-		return partReader{}, err
+		return nil, err
 	}
-	r := partReader{ctx: ctx, c: c, parts: parts, all: len(parts), begin: -1}
+	r := &partReader{ctx: ctx, c: c, parts: parts, all: len(parts), resume: position{Offset: -1}}
 	if c.skipBad {
 		ctx.Counter("skippedRecords") // so that the metric exists before the first bad record
 	}
@@ -60,166 +58,114 @@ func newPartReader(ctx *stream.RuntimeContext, c *config, split stream.Split) (p
 	}
 	var p position
 	if err := json.Unmarshal(split.Position, &p); err != nil {
-		return r, fmt.Errorf("position in split %s: %w", split.ID, err)
+		return nil, fmt.Errorf("position in split %s: %w", split.ID, err)
 	}
-	if p.Part < 0 || p.Part > len(parts) || p.Offset < -1 {
-		return r, fmt.Errorf("position in split %s: part %d, byte %d, of %d parts", split.ID, p.Part, p.Offset, len(parts))
+	if p.Part < 0 || p.Part > len(parts) || p.Offset < -1 || p.Size < 0 {
+		return nil, fmt.Errorf("position in split %s: part %d, byte %d, of %d parts", split.ID, p.Part, p.Offset, len(parts))
 	}
-	r.parts, r.begin = parts[p.Part:], p.Offset
+	r.parts, r.resume = parts[p.Part:], p
+	if len(r.parts) > 0 && r.parts[0].Watched {
+		r.parts[0].To, r.parts[0].Size, r.parts[0].Modified = p.Size, p.Size, p.Modified
+	}
 	return r, nil
 }
 
-// position is where a split is read on.
-type position struct {
-	Part   int   `json:"part"`   // which part of the split
-	Offset int64 `json:"offset"` // in the text of its file, after decompression; -1: at the start of the part
+// awaitsFile tells whether the next part is a watched file of which nothing was read.
+func (r *partReader) awaitsFile() bool {
+	return len(r.parts) > 0 && r.parts[0].Watched && r.resume.Offset < 0
 }
 
-// position is the one at a place in the part that is open, or at the start of the next one if reading is false.
-func (r *partReader) position(reading bool, place int64) ([]byte, error) {
-	p := position{r.all - len(r.parts), r.begin}
-	if reading {
-		p = position{p.Part - 1, place}
+// position encodes a position within the open part. If none is open it is the one at which the next part will begin.
+func (r *partReader) position(within position) ([]byte, error) {
+	if r.open == nil {
+		r.resume.Part = r.all - len(r.parts)
+		return json.Marshal(r.resume)
 	}
-	return json.Marshal(p)
+	if within.Part = r.all - len(r.parts) - 1; r.open.Watched {
+		within.Size, within.Modified = r.open.Size, r.open.Modified
+	}
+	return json.Marshal(within)
 }
 
-// errNoMoreParts ends a split. It is not io.EOF, which errors of files may wrap.
-var errNoMoreParts = errors.New("no more parts")
-
-// next opens the next part, with errNoMoreParts after the last.
-func (r *partReader) next() error {
-	r.Close()
-	if len(r.parts) == 0 {
-		return errNoMoreParts
-	}
-	p := r.parts[0]
-	r.parts = r.parts[1:]
-	o, err := openFile(p)
+// openNext opens the next part, of which there must be one, and returns where reading it begins.
+func (r *partReader) openNext() (position, error) {
+	p, at := r.parts[0], r.resume
+	r.parts, r.resume = r.parts[1:], position{Offset: -1}
+	fs, name, err := resolve(r.ctx.Context(), p.Path)
 	if err != nil {
-		r.begin = -1
-		return err
+		return at, err
 	}
-	r.open = o
+	f, err := fs.open(r.ctx.Context(), name)
+	if err != nil {
+		return at, fmt.Errorf("read input: %w", err)
+	}
+	r.open = &openPart{part: p, file: f}
+	r.open.remote, _ = f.(*remoteFile)
+	if err := r.open.check(); err != nil {
+		return at, fmt.Errorf("%s, byte %d: %w", shown(p.Path), p.From, err)
+	}
+	return at, nil
+}
+
+// check compares the file with the one that was found. A local one that has grown is taken for the same.
+func (o *openPart) check() error {
+	const layout = "2006-01-02T15:04:05.000Z"
+	now, err := o.file.stat()
+	switch {
+	case err != nil:
+		return err
+	case now.size < o.Size:
+		return fmt.Errorf("the file shrank to %d bytes, it had %d when it was found", now.size, o.Size)
+	case now.size > o.Size && o.remote == nil:
+		return nil
+	case now.size > o.Size || !now.modified.Equal(o.Modified):
+		return fmt.Errorf("the file was replaced: modified %s, it was %s when it was found",
+			now.modified.Format(layout), o.Modified.Format(layout))
+	}
 	return nil
 }
 
-// resumed returns the place at which the part that was opened is to be read, -1: at its start.
-func (r *partReader) resumed() int64 {
-	begin := r.begin
-	r.begin = -1
-	return begin
-}
-
-// Close closes the file that is open. Nothing was written to it, so that closing has no errors of interest.
+// Close closes the open file. Nothing was written to it, so that closing has no errors of interest.
 func (r *partReader) Close() error {
 	if r.open != nil {
-		r.open.close()
+		_ = r.open.file.Close()
 		r.open = nil
 	}
 	return nil
 }
 
-func (o *openPart) close() {
-	if o.closer != nil {
-		o.closer()
-	}
-	_ = o.file.Close()
-}
-
-// openFile opens the file of p at its start, and makes sure that it is the one that was found.
-func openFile(p part) (*openPart, error) {
-	f, err := os.Open(p.Path)
-	if err != nil {
-		return nil, fmt.Errorf("read input: %w%s", err, onThisMachine())
-	}
-	o := &openPart{part: p, file: f, src: f}
-	if err := o.check(); err != nil {
-		o.close()
-		return nil, err
-	}
-	switch compression(p.Path) {
-	case "gzip":
-		z, err := gzip.NewReader(bufio.NewReaderSize(f, lines.ChunkSize))
-		if err != nil {
-			o.close()
-			return nil, fmt.Errorf("%s, byte 0: %w", p.Path, err)
-		}
-		o.src = z
-	case "zstd":
-		z, err := zstd.NewReader(f, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxZstdWindow))
-		if err != nil {
-			o.close()
-			return nil, fmt.Errorf("%s, byte 0: %w", p.Path, err)
-		}
-		o.src, o.closer = z, z.Close
-	}
-	return o, nil
-}
-
-// check compares the file with the one that was found. One that has grown is taken for the same.
-func (o *openPart) check() error {
-	info, err := o.file.Stat()
-	switch {
-	case err != nil:
-		return fmt.Errorf("read input: %w", err)
-	case info.Size() < o.Size:
-		return fmt.Errorf("%s, byte %d: the file shrank to %d bytes, it had %d when it was found", o.Path, o.From, info.Size(), o.Size)
-	case info.Size() == o.Size && !info.ModTime().Equal(o.Modified):
-		return fmt.Errorf("%s, byte %d: the file was replaced: modified %s, it was %s when it was found", o.Path, o.From,
-			info.ModTime().UTC().Format("2006-01-02T15:04:05.000Z"), o.Modified.Format("2006-01-02T15:04:05.000Z"))
-	}
-	return nil
-}
-
-// fault says where in the file err is, in words for the common ones.
-func (o *openPart) fault(offset int64, err error) error {
-	where := fmt.Sprintf("%s, byte %d", o.Path, offset)
-	kind := compression(o.Path)
-	if kind != "" {
-		where += " of the decompressed text"
-	}
-	if kind != "" && errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%s: the %s file is cut short", where, kind)
-	}
-	return fmt.Errorf("%s: %w", where, err)
-}
-
-// ended is the error of a file that ended after so many bytes, nil if all were there.
-func (o *openPart) ended(read int64) error {
-	if compression(o.Path) != "" || read >= o.To {
-		return nil
-	}
-	return fmt.Errorf("the file shrank while it was read, it had %d bytes when it was found", o.Size)
-}
-
 // badRecord applies the policy to an error of one record. With Fail it is the policy of the source's operator that
 // counts, which may send raw to its dead letters.
-func (r *partReader) badRecord(err error, raw string) error {
-	if !r.c.skipBad {
-		return &stream.BadRecord{Raw: []byte(raw), Err: err}
-	}
-	return r.bad(err)
-}
-
-// bad applies the policy to an error: nil if reading goes on behind it.
-func (r *partReader) bad(err error) error {
-	if !r.c.skipBad {
+func (r *partReader) badRecord(err error, raw []byte) error {
+	switch {
+	case r.storageFailed():
 		return err
+	case !r.c.skipBad:
+		return &stream.BadRecord{Raw: raw, Err: err}
 	}
 	r.ctx.ReportMalformed(1, err)
 	return nil
 }
 
-// ResumesSlowly tells the source operator that opening the split again means reading all that precedes the position.
-func (r *partReader) ResumesSlowly() bool {
-	return r.c.whole || r.open != nil && compression(r.open.Path) != ""
+// badFile applies the policy to an error that ends a part: nil if reading continues with the next.
+func (r *partReader) badFile(err error) error {
+	if _, unavailable := errors.AsType[storageError](err); !r.c.skipBad || unavailable || r.storageFailed() {
+		return err
+	}
+	r.ctx.ReportMalformed(1, err)
+	drops.Notice(r.ctx.Log(), "the rest of a file is skipped, and counted as one record", "cause", err)
+	return nil
+}
+
+func (r *partReader) storageFailed() bool {
+	return r.open != nil && r.open.remote != nil && r.open.remote.failure != nil
 }
 
 // splitReader reads a split in some format. Records are a *T in an interface, so that it is compiled once.
 type splitReader interface {
 	stream.Positioner
 	io.Closer
+	// ResumesSlowly tells the source operator that opening the split again means reading all before the position.
 	ResumesSlowly() bool
 	read(v any) (int64, stream.Status, error)
 }
@@ -229,110 +175,133 @@ type typedReader[T any] struct{ splitReader }
 
 func (r *typedReader[T]) Next(v *T) (int64, stream.Status, error) { return r.read(v) }
 
-// lineReader reads the lines of a split.
-type lineReader struct {
-	partReader
-	decode func(line string, v any) error
-	scan   *lines.Scanner // of the open part
+// textFormat finds the records in one text after the other.
+type textFormat interface {
+	// begin sets t.scan. It returns errOtherPart if it finds that the file has to be read from its start.
+	begin(t *text, at position) error
+	// next returns io.EOF at the end of the part. It can continue after a *recordError or a *lines.TooLongError.
+	next(v any) error
+	// describe adds to a position what begin needs beside the offset.
+	describe(p *position)
 }
 
-// read reads the next line that decodes.
-func (r *lineReader) read(v any) (int64, stream.Status, error) {
-	for {
-		if r.scan != nil {
-			line, err := r.scan.Next()
-			if err == nil {
-				if err = r.take(line, v); err == nil {
-					return stream.NoTimestamp, stream.Record, nil
-				}
-			}
-			if errors.Is(err, errNoRecord) {
-				continue
-			}
-			if err = r.broken(err, line); err != nil {
-				return 0, 0, err
-			}
-			continue
-		}
-		switch err := r.nextScanner(); {
-		case errors.Is(err, errNoMoreParts):
-			return 0, stream.End, nil
-		case err != nil:
-			if err := r.bad(err); err != nil {
-				return 0, 0, err
-			}
-		}
-	}
-}
+var (
+	errOtherPart = errors.New("the first part of the file reads all of it")
+	errNotUTF8   = fmt.Errorf("%w: %s", csvcodec.ErrNotUTF8, encodingRemedy)
+)
 
-// errNoRecord says that a line holds no record, such as an empty line between JSON texts.
-var errNoRecord = errors.New("no record")
+const encodingRemedy = "save the file as UTF-8, or set file.Encoding"
 
-// take decodes a line.
-func (r *lineReader) take(line string, v any) error {
-	if r.scan.Offset() == 0 {
-		line = strings.TrimPrefix(line, bom)
-	}
-	if r.c.checkUTF8 && !utf8.ValidString(line) {
-		return errBadRecord{errors.New("not valid UTF-8")}
-	}
-	return r.decode(line, v)
-}
-
-// broken handles an error of a line; after one that leaves nothing to go on with the part is given up.
-func (r *lineReader) broken(err error, line string) error {
-	o, offset := r.open, r.scan.Offset()
+func isTooLong(err error) bool {
 	_, tooLong := errors.AsType[*lines.TooLongError](err)
-	_, badRecord := errors.AsType[errBadRecord](err)
-	if tooLong || badRecord {
-		return r.badRecord(o.fault(offset, err), line)
-	}
-	read := r.scan.Read()
-	r.scan = nil
-	if errors.Is(err, io.EOF) {
-		if err = o.ended(read); err == nil {
-			return nil
+	return tooLong
+}
+
+// recordError says what is wrong with one record.
+type recordError struct {
+	offset int64
+	raw    string
+	err    error
+}
+
+func (e *recordError) Error() string { return e.err.Error() }
+
+// textReader reads the text files of a split.
+type textReader struct {
+	*partReader
+	format   textFormat
+	text     *text // of the open part
+	readable bool  // the part is not known to be without any good record
+	firstBad error // of the part
+}
+
+func (r *textReader) read(v any) (int64, stream.Status, error) {
+	for {
+		var err error
+		if r.text != nil {
+			if err = r.format.next(v); err == nil {
+				r.readable = true
+				return stream.NoTimestamp, stream.Record, nil
+			}
+			err = r.handle(err)
+		} else if len(r.parts) == 0 {
+			return 0, stream.End, nil
+		} else if err = r.beginPart(); err != nil {
+			err = r.endPart(err)
 		}
-		offset = read
+		if err != nil {
+			return 0, 0, err
+		}
 	}
-	return r.bad(o.fault(offset, err))
 }
 
-// Position implements stream.Positioner: the start of the next line.
-func (r *lineReader) Position() ([]byte, error) {
-	if r.scan == nil {
-		return r.position(false, 0)
-	}
-	return r.position(true, r.scan.Place())
-}
-
-// nextScanner opens the next part for reading by lines.
-func (r *lineReader) nextScanner() error {
-	if err := r.next(); err != nil {
+func (r *textReader) beginPart() error {
+	at, err := r.openNext()
+	if err != nil {
 		return err
 	}
-	o, begin := r.open, r.resumed()
-	if compression(o.Path) != "" {
-		if begin > 0 {
-			if n, err := io.CopyN(io.Discard, o.src, begin); err != nil {
-				return o.fault(n, err)
-			}
-		}
-		r.scan = lines.NewScanner(o.src, max(begin, 0), 0, r.c.lineLimit)
-		return nil
+	r.readable, r.firstBad = at.Offset >= 0 || r.open.From > 0, nil
+	if r.text, err = openText(r.open, r.c); r.text.whole && r.open.From > 0 {
+		return errOtherPart
 	}
-	start := max(o.From-1, 0)
-	if begin >= 0 {
-		start = begin
+	if err == nil {
+		err = r.format.begin(r.text, at)
 	}
-	if _, err := o.file.Seek(start, io.SeekStart); err != nil {
-		return fmt.Errorf("%s, byte %d: %w", o.Path, start, err)
-	}
-	r.scan = lines.NewScanner(o.src, start, o.Size-start, r.c.lineLimit)
-	r.scan.Until(o.To)
-	if o.From > 0 && begin < 0 {
-		// The line that byte From is in belongs to the part before, unless byte From-1 ends a line.
-		r.scan.SkipLine()
+	if err != nil {
+		return r.text.fault(max(at.Offset, 0), err)
 	}
 	return nil
+}
+
+// handle returns nil if reading continues after an error of the format.
+func (r *textReader) handle(err error) error {
+	t := r.text
+	if isTooLong(err) {
+		err = &recordError{t.scan.Offset(), "", fmt.Errorf("%w; see file.LineLimit", err)}
+	}
+	if bad, ok := errors.AsType[*recordError](err); ok {
+		if err = t.fault(bad.offset, bad.err); r.firstBad == nil {
+			r.firstBad = err
+		}
+		return r.badRecord(err, []byte(bad.raw))
+	}
+	if !errors.Is(err, io.EOF) {
+		return r.endPart(t.fault(t.scan.Read(), err))
+	}
+	if err := t.checkEnd(); err != nil {
+		return r.endPart(t.fault(t.scan.Read(), err))
+	}
+	if !r.readable && r.firstBad != nil {
+		drops.Notice(r.ctx.Log(), "no record of a file could be read", "first", r.firstBad)
+	}
+	return r.Close()
+}
+
+// endPart closes the part after an error, and applies the policy to that.
+func (r *textReader) endPart(err error) error {
+	defer r.Close()
+	if errors.Is(err, errOtherPart) {
+		return nil
+	}
+	return r.badFile(err)
+}
+
+// Position implements stream.Positioner: the start of the next record.
+func (r *textReader) Position() ([]byte, error) {
+	var p position
+	if r.text != nil {
+		p.Offset = r.text.scan.Place()
+		r.format.describe(&p)
+	}
+	return r.position(p)
+}
+
+func (r *textReader) ResumesSlowly() bool { return r.text != nil && r.text.stream != nil }
+
+func (r *textReader) Close() error {
+	if r.text != nil {
+		r.text.release()
+		r.text = nil
+	}
+	return r.partReader.Close()
 }

@@ -3,12 +3,14 @@ package file
 import (
 	"bytes"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats/json"
+	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/internal/csvcodec"
+	"github.com/flink-go/flink-go/internal/drops"
 )
 
 // DefaultRollSize is the size at which a part file is finished unless set otherwise.
@@ -19,10 +21,38 @@ type SinkOption func(*sinkConfig)
 
 // sinkConfig is how files are written.
 type sinkConfig struct {
-	dir       string
-	rollSize  int64
-	rollEvery time.Duration
-	suffix    string
+	dir         string
+	rollSize    int64
+	rollEvery   time.Duration
+	suffix      string
+	header      []byte      // at the start of each file
+	compression Compression // 0: none
+	spreadsheet bool
+	partitions  []partitionColumn
+	maxOpen     int // parts in progress per subtask
+	faults      []string
+}
+
+func newSinkConfig(dir, suffix string, opts []SinkOption) *sinkConfig {
+	c := &sinkConfig{dir: dir, rollSize: DefaultRollSize, suffix: suffix, maxOpen: defaultOpenPartitions}
+	for _, o := range opts {
+		o(c)
+	}
+	if dir == "" {
+		c.faults = append(c.faults, "the output directory is empty: name one")
+	} else if err := checkLocation(dir); err != nil {
+		c.faults = append(c.faults, err.Error())
+	}
+	if strings.ContainsAny(c.suffix, "/\x00") {
+		c.faults = append(c.faults, fmt.Sprintf("suffix %q: want the end of a file name", c.suffix))
+	}
+	if c.compression != 0 {
+		c.suffix = strings.TrimSuffix(c.suffix, c.compression.suffix()) + c.compression.suffix()
+	}
+	if isRemote(dir) {
+		c.rollSize = min(c.rollSize, maxRemotePart)
+	}
+	return c
 }
 
 // RollSize sets the size, in bytes, at which a part file is full and the next one begun.
@@ -37,14 +67,19 @@ func RollEvery(d time.Duration) SinkOption {
 // Suffix sets how the names of part files end, ".txt", ".jsonl" and ".csv" unless set.
 func Suffix(s string) SinkOption { return func(c *sinkConfig) { c.suffix = s } }
 
+// ForSpreadsheets makes WriteCSV write files that are safe to open in a spreadsheet. Text that begins with =, +, - or @
+// gets an apostrophe before it, so that it is not run as a formula; numbers stay as they are. Files begin with a byte
+// order mark. Other readers, CSV among them, see the apostrophe as part of the text.
+func ForSpreadsheets() SinkOption { return func(c *sinkConfig) { c.spreadsheet = true } }
+
 // format appends one record with all that it needs around it.
 type format[T any] struct {
-	header []byte // at the start of each file
 	append func(dst []byte, v *T) ([]byte, error)
 	custom bool // append calls a function of the program, which may change or keep the record
 }
 
-// WriteLines writes records as text, one per line: strings as they are, others as fmt.Sprintf("%+v") does.
+// WriteLines writes records as text, one per line: strings as they are, others as fmt.Sprintf("%+v") does. A record
+// that contains a line break is written as it is, counted in the metric multilineRecords, and warned of.
 //
 // It writes into dir, which it makes if needed, files part-<subtask>-<number> with a suffix: exactly once in a job with
 // checkpoints. A file has a hidden name that ends in ".inprogress" while it is written to, and in ".pending" when it is
@@ -53,129 +88,117 @@ type format[T any] struct {
 // with records begins a new file. Files that are in dir are never replaced. What an attempt leaves behind that no checkpoint
 // has is removed by the next one.
 //
-// If subtasks may run on several machines dir must be one that they share.
+// dir is a path or a URL, as for Lines. If subtasks may run on several machines it must be one that they share. In
+// remote storage and in partitions, names also have a random part.
 //
 // Without checkpoints a file is finished when it is full, see RollSize and RollEvery, or the input ends.
 func WriteLines[T any](dir string, opts ...SinkOption) stream.Sink[T] {
-	return newSink(dir, ".txt", opts, func() (format[T], error) {
+	return textSink(newSinkConfig(dir, ".txt", opts), func(ctx *stream.RuntimeContext) format[T] {
+		multiline, warned := ctx.Counter("multilineRecords"), false
 		return format[T]{append: func(dst []byte, v *T) ([]byte, error) {
+			start := len(dst)
 			if s, ok := any(v).(*string); ok {
 				dst = append(dst, *s...)
 			} else {
 				dst = fmt.Appendf(dst, "%+v", *v)
 			}
+			if line := dst[start:]; bytes.IndexByte(line, '\n') >= 0 || bytes.IndexByte(line, '\r') >= 0 {
+				if multiline.Add(1); !warned {
+					warned = true
+					drops.Notice(ctx.Log(), "a record contains a line break and becomes several lines: use WriteJSON or "+
+						"WriteCSV, or WriteFunc if that is intended", "record", clip.Text(string(line), 60))
+				}
+			}
 			return append(dst, '\n'), nil
-		}}, nil
+		}}
 	})
 }
 
 // WriteFunc writes what appendRecord appends for each record, line end included. Files are as for WriteLines.
 func WriteFunc[T any](dir string, appendRecord func(dst []byte, v *T) []byte, opts ...SinkOption) stream.Sink[T] {
-	return newSink(dir, ".txt", opts, func() (format[T], error) {
+	return textSink(newSinkConfig(dir, ".txt", opts), func(*stream.RuntimeContext) format[T] {
 		return format[T]{custom: true, append: func(dst []byte, v *T) ([]byte, error) {
 			return appendRecord(dst, v), nil
-		}}, nil
+		}}
 	})
 }
 
 // WriteJSON writes records as JSON lines. Files are as for WriteLines.
 func WriteJSON[T any](dir string, opts ...SinkOption) stream.Sink[T] {
-	return newSink(dir, ".jsonl", opts, func() (format[T], error) {
+	return textSink(newSinkConfig(dir, ".jsonl", opts), func(*stream.RuntimeContext) format[T] {
 		encoder := json.NewEncoder()
 		return format[T]{append: func(dst []byte, v *T) ([]byte, error) {
 			dst, err := encoder.Append(dst, v)
 			return append(dst, '\n'), err
-		}}, nil
+		}}
 	})
 }
 
 // WriteCSV writes structs as comma-separated values with a header in each file, the twin of CSV. Files are as for
 // WriteLines.
 func WriteCSV[T any](dir string, opts ...SinkOption) stream.Sink[T] {
-	return newSink(dir, ".csv", opts, func() (format[T], error) {
-		columns, err := columnsOf(reflect.TypeFor[T]())
-		if err != nil {
-			return format[T]{}, err
+	c := newSinkConfig(dir, ".csv", opts)
+	var encoder *csvcodec.Encoder
+	if schema, err := csvcodec.For[T](csvcodec.Options{Spreadsheet: c.spreadsheet}); err != nil {
+		c.faults = append(c.faults, err.Error())
+	} else {
+		if encoder = schema.NewEncoder(); c.spreadsheet {
+			c.header = []byte(bom) // without it Excel takes the file for one in the locale's encoding
 		}
-		var header []byte
-		for i, c := range columns {
-			if i > 0 {
-				header = append(header, ',')
-			}
-			header = quoteCell(append(header, c.name...), len(header))
-		}
-		return format[T]{header: append(header, '\n'), append: func(dst []byte, v *T) ([]byte, error) {
-			from, line := reflect.ValueOf(v).Elem(), len(dst)
-			for i := range columns {
-				c := &columns[i]
-				if i > 0 {
-					dst = append(dst, ',')
-				}
-				start := len(dst)
-				field := from.FieldByIndex(c.index)
-				if c.optional && field.IsZero() {
-					continue
-				}
-				var err error
-				if dst, err = c.append(dst, field); err != nil {
-					return dst, fmt.Errorf("column %q: %w", c.name, err)
-				}
-				dst = quoteCell(dst, start)
-			}
-			if len(dst) == line {
-				dst = append(dst, `""`...) // an empty line is no record
-			}
-			return append(dst, '\n'), nil
-		}}, nil
+		c.header = append(encoder.AppendHeader(c.header), '\n')
+	}
+	c.spreadsheet = false // it is applied
+	return textSink(c, func(*stream.RuntimeContext) format[T] {
+		return format[T]{append: func(dst []byte, v *T) ([]byte, error) {
+			dst, err := encoder.Append(dst, v)
+			return append(dst, '\n'), err
+		}}
 	})
 }
 
-// quoteCell puts dst[start:] into quotes if it needs them.
-func quoteCell(dst []byte, start int) []byte {
-	cell := dst[start:]
-	if !bytes.ContainsAny(cell, "\",\r\n") && !bytes.HasPrefix(cell, []byte{' '}) {
-		return dst
-	}
-	return append(dst[:start], `"`+strings.ReplaceAll(string(cell), `"`, `""`)+`"`...)
+// textSink returns a sink whose subtasks each make a format of their own.
+func textSink[T any](c *sinkConfig, newFormat func(*stream.RuntimeContext) format[T]) stream.Sink[T] {
+	return sinkOf(c, func(out *output, partition partitioner[T]) stream.Writer[T] {
+		return &writer[T]{output: out, partition: partition, format: newFormat(out.ctx)}
+	})
 }
 
-// newSink returns a sink whose subtasks each make a format of their own.
-func newSink[T any](dir, suffix string, opts []SinkOption, newFormat func() (format[T], error)) stream.Sink[T] {
-	c := &sinkConfig{dir: dir, rollSize: DefaultRollSize, suffix: suffix}
-	for _, o := range opts {
-		o(c)
+func sinkOf[T any](c *sinkConfig, newWriter func(*output, partitioner[T]) stream.Writer[T]) stream.Sink[T] {
+	partition := newPartitioner[T](c)
+	if c.spreadsheet {
+		c.faults = append(c.faults, "ForSpreadsheets is an option of WriteCSV")
 	}
-	return func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
-		f, err := newFormat()
+	return stream.DescribeSink(stream.SinkInfo{Faults: c.faults}, func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
+		out, err := openOutput(ctx, c)
 		if err != nil {
 			return nil, err
 		}
-		p, err := openParts(ctx, c, f.header)
-		if err != nil {
-			return nil, err
-		}
-		return &writer[T]{parts: p, format: f}, nil
-	}
+		return newWriter(out, partition), nil
+	})
 }
 
-// writer writes the records of one subtask.
+// writer writes the records of one subtask as text.
 type writer[T any] struct {
-	*parts
-	format format[T]
+	*output
+	partition partitioner[T]
+	format    format[T]
 }
 
 // BorrowsRecords implements stream.BorrowingWriter.
-func (w *writer[T]) BorrowsRecords() bool { return !w.format.custom }
+func (w *writer[T]) BorrowsRecords() bool { return !w.format.custom && w.partition == nil }
 
 // Write formats one record.
-func (w *writer[T]) Write(v *T) error {
-	if err := w.begin(); err != nil {
-		return err
+func (w *writer[T]) Write(v *T) (err error) {
+	p := w.latest
+	if p == nil || w.partition != nil {
+		if p, err = w.partition.partFor(w.output, v); err != nil {
+			return err
+		}
 	}
-	buf, err := w.format.append(w.buf, v)
+	buf, err := w.format.append(p.buf, v)
 	if err != nil {
-		return fmt.Errorf("format record for %s: %w", w.name, err) // w.buf has nothing of it: a policy may go on
+		return fmt.Errorf("format record for %s: %w", shown(w.c.dir), err) // p.buf has nothing of it: a policy may go on
 	}
-	w.buf = buf
-	return w.end()
+	p.buf = buf
+	return w.wrote(p)
 }

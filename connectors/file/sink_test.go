@@ -2,6 +2,7 @@ package file
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,24 +10,22 @@ import (
 	"testing"
 	"time"
 
+	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/internal/connectortest"
 )
 
 // list returns names and contents of a directory.
 func list(t testing.TB, dir string) map[string]string {
 	t.Helper()
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
 	files := make(map[string]string)
-	for _, e := range entries {
-		b, err := os.ReadFile(filepath.Join(dir, e.Name()))
-		if err != nil {
-			t.Fatal(err)
+	must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
 		}
-		files[e.Name()] = string(b)
-	}
+		b, err := os.ReadFile(filepath.Join(dir, name))
+		files[name] = string(b)
+		return err
+	}))
 	return files
 }
 
@@ -158,8 +157,22 @@ func TestSinkFaults(t *testing.T) {
 	if err := connectortest.Write(t, WriteJSON[odd](t.TempDir()), connectortest.Place{}, []odd{{}}, connectortest.Ending{}); err == nil || !strings.Contains(err.Error(), "unsupported type: map[[1]int]int") {
 		t.Error(err)
 	}
-	if err := connectortest.Write(t, WriteCSV[odd](t.TempDir()), connectortest.Place{}, nil, connectortest.Ending{}); err == nil || !strings.Contains(err.Error(), "odd.C: map[[1]int]int is no CSV column") {
-		t.Error(err)
+	byNumber := PartitionBy("n", func(int) string { return "" })
+	for want, sink := range map[string]stream.Sink[odd]{
+		"odd.C: map[[1]int]int is no CSV column": WriteCSV[odd]("out"),
+		"the output directory is empty":          WriteJSON[odd](""),
+		"names a host":                           WriteJSON[odd]("file://out/x"),
+		"s3://bucket/x: credentials belong":      WriteJSON[odd]("s3://key:sec/ret@bucket/x"),
+		"want the end of a file name":            WriteJSON[odd]("out", Suffix("/../x")),
+		"takes int, but the sink writes":         WriteJSON[odd]("out", byNumber),
+		"want a plain name":                      WriteJSON[odd]("out", PartitionBy("a/b", func(odd) string { return "" })),
+		"is an option of WriteCSV":               WriteJSON[odd]("out", ForSpreadsheets()),
+	} {
+		env := stream.NewEnv("test", nil)
+		stream.To(stream.From(env, JSON[odd]("in")), sink)
+		if _, err := env.StreamGraph(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
 	}
 }
 

@@ -3,9 +3,14 @@ package file
 import (
 	"fmt"
 	"strings"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/internal/lines"
+	"github.com/flink-go/flink-go/internal/csvcodec"
 )
 
 // DefaultSplitSize is the largest split unless set otherwise.
@@ -16,15 +21,18 @@ type Option func(*config)
 
 // config is how files are read.
 type config struct {
-	paths     []string
-	splitSize int64
-	lineLimit int
-	flat      bool // directories without those in them
-	checkUTF8 bool
-	whole     bool // files are not cut
-	skipBad   bool
-	comma     rune
-	faults    []string // of the options
+	paths                []string
+	splitSize            int64
+	lineLimit            int
+	flat                 bool // directories without those in them
+	checkUTF8            bool
+	whole                bool // files are not cut
+	skipBad              bool
+	encoding             encoding.Encoding // nil: UTF-8
+	watch, maxAge        time.Duration
+	csv                  csvcodec.Options // its Time also serves JSON
+	noHeader, singleLine bool
+	faults               []string // of the options
 }
 
 // SplitSize sets the largest split, in bytes.
@@ -56,8 +64,18 @@ func Flat() Option { return func(c *config) { c.flat = true } }
 // always check.
 func ValidUTF8() Option { return func(c *config) { c.checkUTF8 = true } }
 
-// Comma sets the delimiter of CSV files.
-func Comma(r rune) Option { return func(c *config) { c.comma = r } }
+// Encoding sets the encoding of files that have no byte order mark, such as charmap.Windows1252 of
+// golang.org/x/text/encoding/charmap. The default is UTF-8. Each file is then read by one subtask.
+func Encoding(e encoding.Encoding) Option { return func(c *config) { c.encoding, c.whole = e, true } }
+
+// TimeLayout adds layouts of package time for the time.Time fields of CSV and JSON. Without it, dates must begin with
+// the year or name the month.
+func TimeLayout(layouts ...string) Option {
+	return func(c *config) { c.csv.Time.Layouts = append(c.csv.Time.Layouts, layouts...) }
+}
+
+// TimeZone sets the zone of times that are written without one. The default is UTC.
+func TimeZone(zone *time.Location) Option { return func(c *config) { c.csv.Time.Zone = zone } }
 
 // Policy says what happens with a record that cannot be read.
 type Policy uint8
@@ -77,53 +95,87 @@ func OnBadRecord(p Policy) Option { return func(c *config) { c.skipBad = p == Sk
 func In(paths ...string) Option { return func(c *config) { c.paths = append(c.paths, paths...) } }
 
 func newConfig(path string, opts []Option) *config {
-	c := &config{paths: []string{path}, splitSize: DefaultSplitSize, lineLimit: lines.DefaultLimit, comma: ','}
+	c := &config{paths: []string{path}, splitSize: DefaultSplitSize, lineLimit: lines.DefaultLimit}
 	for _, o := range opts {
 		o(c)
 	}
 	for _, p := range c.paths {
-		if p == "" {
-			c.faults = append(c.faults, "a path is empty: name a file, a directory or a pattern")
+		if err := checkLocation(p); err != nil {
+			c.faults = append(c.faults, err.Error())
 		}
+	}
+	if c.maxAge > 0 && c.watch == 0 {
+		c.faults = append(c.faults, "MaxAge needs Watch")
 	}
 	return c
 }
 
-// Lines reads text by lines, without their ends. A path is a file, a directory, which stands for all files in and
-// below it but hidden ones (names that begin with a dot), or a pattern of path/filepath.Match. Files whose name ends
-// in .gz or .zst are decompressed.
+// Lines reads text by lines, without their ends.
+//
+// A path is a file, a directory with all files below it, or a shell pattern (*, ?, [a-z], {a,b}, **). It may begin with
+// ~/ or be a URL: file://, or s3://, gs:// and hdfs:// in a program that links them with job.Storage. Names that begin
+// with a dot or an underscore are left out unless the path spells that out. Files compressed with gzip, zstd, bzip2 or
+// xz, and files in UTF-16, are recognized by their content.
 //
 // A line is a string into a 256 KiB chunk of the file: strings.Clone a short one that is kept for long.
 func Lines(path string, opts ...Option) stream.Source[string] {
 	c := newConfig(path, opts)
-	return newSource(c, "Lines", func(line string, v *string) error {
-		*v = line
-		return nil
-	})
+	return textSource[string](c, "Lines", func() textFormat { return &lineFormat{checkUTF8: c.checkUTF8} })
 }
 
-// newSource makes a source of lines that decode turns into records.
-func newSource[T any](c *config, name string, decode func(line string, v *T) error) stream.Source[T] {
-	untyped := func(line string, v any) error { return decode(line, v.(*T)) }
-	return sourceOf[T](c, name, func(parts partReader) splitReader {
-		return &lineReader{partReader: parts, decode: untyped}
+type lineFormat struct {
+	*text
+	checkUTF8 bool
+}
+
+func (f *lineFormat) begin(t *text, at position) error {
+	f.text = t
+	return t.scanPart(at.Offset)
+}
+
+func (f *lineFormat) next(v any) error {
+	line, err := f.scan.Next()
+	if err != nil {
+		return err
+	}
+	if f.scan.Offset() == 0 {
+		line = strings.TrimPrefix(line, bom)
+	}
+	if f.checkUTF8 && !utf8.ValidString(line) {
+		return &recordError{f.scan.Offset(), line, errNotUTF8}
+	}
+	*v.(*string) = line
+	return nil
+}
+
+func (*lineFormat) describe(*position) {}
+
+func textSource[T any](c *config, name string, newFormat func() textFormat) stream.Source[T] {
+	return sourceOf[T](c, name, func(parts *partReader) splitReader {
+		return &textReader{partReader: parts, format: newFormat()}
 	})
 }
 
 // sourceOf makes a source whose splits are read in a format.
-func sourceOf[T any](c *config, name string, format func(partReader) splitReader) stream.Source[T] {
-	return stream.Source[T]{
-		Name:         name + " " + strings.Join(c.paths, " "),
-		Bounded:      true,
-		FreshRecords: true,
-		Faults:       c.faults,
-		Enumerate:    c.enumerate,
-		OpenSplit: func(ctx *stream.RuntimeContext, split stream.Split) (stream.Reader[T], error) {
-			parts, err := newPartReader(ctx, c, split)
-			if err != nil {
-				return nil, err
-			}
-			return &typedReader[T]{format(parts)}, nil
-		},
+func sourceOf[T any](c *config, name string, format func(*partReader) splitReader) stream.Source[T] {
+	for _, p := range c.paths {
+		name += " " + shown(p)
 	}
+	src := stream.Source[T]{Name: name, FreshRecords: true, Faults: c.faults}
+	if c.watch > 0 {
+		src.FullListings, src.Enumerate = true, c.watchFiles
+		src.OpenSubtask = func(ctx *stream.RuntimeContext) (stream.SubtaskReader[T], error) {
+			return typedWatcher[T]{&watcher{ctx: ctx, c: c, format: format}}, nil
+		}
+		return src
+	}
+	src.Bounded, src.Enumerate = true, c.enumerate
+	src.OpenSplit = func(ctx *stream.RuntimeContext, split stream.Split) (stream.Reader[T], error) {
+		parts, err := newPartReader(ctx, c, split)
+		if err != nil {
+			return nil, err
+		}
+		return &typedReader[T]{format(parts)}, nil
+	}
+	return src
 }

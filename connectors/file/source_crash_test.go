@@ -39,7 +39,23 @@ func TestFilesAreReadOnceUnderAnyCrash(t *testing.T) {
 	want := func(src stream.Source[row]) []string {
 		return ids(read(t, src, 1).Values(), func(r row) string { return r.ID })
 	}
+	var array, indented, flat string
+	for i := range 60 {
+		array += fmt.Sprintf(`,{"ID":"f-%d","x":["]",{}]}`, i)
+		indented += fmt.Sprintf("{\n  \"ID\": \"g-%d\"\n%s\n", i, map[bool]string{false: "}"}[i%9 == 8])
+		flat += fmt.Sprintf("%sh-%d;x\r", map[bool]string{true: `"`}[i%9 == 8], i)
+	}
+	saved := write(t, map[string]string{
+		"array.json": bom + "[" + array[1:] + "]", "indented.json": indented, "wide.json": utf16(text("i", 40)),
+		"gzip.json": gzipped(t, indented), "mac.csv": bom + "Title\r\rID;x\r" + flat, "wide.csv": utf16(csv),
+	})
+	size := func(rt *rapid.T) Option { return SplitSize(int64(rapid.IntRange(100, 2000).Draw(rt, "split size"))) }
 	sources := map[string]func(rt *rapid.T) stream.Source[row]{
+		"saved json": func(rt *rapid.T) stream.Source[row] { return JSON[row](saved+"/*.json", OnBadRecord(Skip), size(rt)) },
+		"saved csv":  func(*rapid.T) stream.Source[row] { return CSV[row](saved+"/*.csv", OnBadRecord(Skip)) },
+		"csv in ranges": func(rt *rapid.T) stream.Source[row] {
+			return CSV[row](saved+"/*.csv", OnBadRecord(Skip), SingleLineRecords(), size(rt))
+		},
 		"json": func(rt *rapid.T) stream.Source[row] {
 			return JSON[row](filepath.Join(dir, "*.jsonl*"), OnBadRecord(Skip), SplitSize(int64(rapid.IntRange(50, 10_000).Draw(rt, "split size"))))
 		},

@@ -363,10 +363,10 @@ func TestCSV(t *testing.T) {
 	}{
 		{"cell.csv", `cell.csv, byte 15: line 3: column "id": "x" as int64: invalid syntax`, 2},
 		{"short.csv", "short.csv, byte 15: line 3, column 1: wrong number of fields", 2},
-		{"quote.csv", `quote.csv, byte 9: line 2, column 5: bare " in non-quoted`, 0},
+		{"quote.csv", `quote.csv, byte 9: line 2, column 5: bare " in non-quoted`, 1},
 		{"head.csv", `head.csv, byte 0: header: no column "Buyer" among ["id" "Seller"]`, 0},
 		{"utf8.csv", `utf8.csv, byte 9: line 2: column "Buyer": not valid UTF-8`, 0},
-		{"big.csv", "big.csv, byte 9: line is longer than 1000 bytes", 0},
+		{"big.csv", "big.csv, byte 9: line 2, column 3: a quote is not closed: the record is longer than 1000 bytes", 0},
 	} {
 		_, err := connectortest.Read(t, CSV[order](at(tc.file), LineLimit(1000)), 1, 0)
 		if err == nil || !strings.Contains(err.Error(), tc.want) {
@@ -392,29 +392,19 @@ func TestBadOptions(t *testing.T) {
 
 func TestLinesDoNotAllocate(t *testing.T) {
 	dir := write(t, map[string]string{"f": strings.Repeat("to be or not to be\n", 100_000)})
-	c := newConfig(dir, nil)
-	files, err := c.find(func() error { return nil })
-	if err != nil {
-		t.Fatal(err)
-	}
-	split, err := newSplit(files)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r, err := Lines(dir).OpenSplit(nil, split)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = r.Close() }()
-	line := new(string)
-	if _, _, err := r.Next(line); err != nil {
-		t.Fatal(err)
-	}
-	if n := testing.AllocsPerRun(50_000, func() {
-		if _, s, err := r.Next(line); err != nil || s != stream.Record {
-			t.Fatal(s, err)
+	src := Lines(dir)
+	open := src.OpenSplit
+	src.OpenSplit = func(ctx *stream.RuntimeContext, s stream.Split) (stream.Reader[string], error) {
+		r, err := open(ctx, s)
+		line := new(string)
+		if n := testing.AllocsPerRun(20_000, func() {
+			if _, s, err := r.Next(line); err != nil || s != stream.Record {
+				t.Fatal(s, err)
+			}
+		}); n != 0 {
+			t.Errorf("%v allocations per line", n)
 		}
-	}); n != 0 {
-		t.Errorf("%v allocations per line", n)
+		return r, err
 	}
+	read(t, src, 1)
 }

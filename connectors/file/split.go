@@ -1,21 +1,14 @@
 package file
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/drops"
 )
 
 const (
@@ -31,23 +24,13 @@ type part struct {
 	To       int64     `json:"to"`
 	Size     int64     `json:"size"` // of the file when it was found
 	Modified time.Time `json:"modified"`
-}
-
-// compression is how a file is compressed, "" if it is not.
-func compression(path string) string {
-	switch strings.ToLower(filepath.Ext(path)) {
-	case ".gz", ".gzip":
-		return "gzip"
-	case ".zst", ".zstd":
-		return "zstd"
-	}
-	return ""
+	Watched  bool      `json:"watched,omitempty"` // the whole file, as it is when reading begins
 }
 
 // enumerate finds the files and reports them as splits. It finds all files before it makes splits, so that splits
 // have about equal sizes and ids do not depend on timing.
 func (c *config) enumerate(ctx *stream.RuntimeContext, found func(...stream.Split)) error {
-	files, err := c.find(func() error { return ctx.Context().Err() })
+	files, err := c.find(ctx.Context(), func(message, path string) { drops.Notice(ctx.Log(), message, "path", path) })
 	if err != nil {
 		return err
 	}
@@ -57,96 +40,6 @@ func (c *config) enumerate(ctx *stream.RuntimeContext, found func(...stream.Spli
 	}
 	found(splits...)
 	return nil
-}
-
-// find lists the files that the paths stand for, each once, in order of their names.
-func (c *config) find(canceled func() error) ([]part, error) {
-	var files []part
-	seen := make(map[string]bool)
-	add := func(path string, info fs.FileInfo) {
-		if path = filepath.Clean(path); !seen[path] {
-			seen[path] = true
-			files = append(files, part{Path: path, To: info.Size(), Size: info.Size(), Modified: info.ModTime().UTC()})
-		}
-	}
-	for _, path := range c.paths {
-		matches := []string{path}
-		if _, err := os.Stat(path); err != nil && strings.ContainsAny(path, `*?[`) {
-			if matches, err = filepath.Glob(path); err != nil {
-				return nil, fmt.Errorf("pattern %q: %w", path, err)
-			}
-			matches = slices.DeleteFunc(matches, func(m string) bool { return hidden(filepath.Base(m)) })
-			if len(matches) == 0 {
-				return nil, fmt.Errorf("no file matches %q%s", path, onThisMachine())
-			}
-		}
-		for _, m := range matches {
-			info, err := os.Stat(m)
-			switch {
-			case err != nil:
-				return nil, fmt.Errorf("find input: %w%s", err, onThisMachine())
-			case info.IsDir():
-				err = c.walk(m, add, canceled)
-			case !info.Mode().IsRegular():
-				err = fmt.Errorf("%s is no regular file (%s)", m, info.Mode().Type())
-			default:
-				add(m, info)
-			}
-			if err != nil {
-				return nil, err
-			}
-		}
-	}
-	for _, f := range files {
-		if !utf8.ValidString(f.Path) {
-			return nil, fmt.Errorf("the name of the file %q%s is not UTF-8: rename it", f.Path, onThisMachine())
-		}
-	}
-	slices.SortFunc(files, func(a, b part) int { return cmp.Compare(a.Path, b.Path) })
-	return files, nil
-}
-
-// walk adds the regular files below dir. Symbolic links to files are followed, those to directories are not: they
-// may lead in circles.
-func (c *config) walk(dir string, add func(string, fs.FileInfo), canceled func() error) error {
-	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err := cmp.Or(err, canceled()); err != nil {
-			return err
-		}
-		switch {
-		case path == dir:
-			return nil
-		case d.IsDir() && (c.flat || hidden(d.Name())):
-			return fs.SkipDir
-		case d.IsDir() || hidden(d.Name()):
-			return nil
-		}
-		info, err := os.Stat(path)
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			return nil // removed meanwhile, or a link to nothing
-		case err != nil:
-			return err
-		case info.Mode().IsRegular():
-			add(path, info)
-		}
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("find input below %s: %w", dir, err)
-	}
-	return nil
-}
-
-func hidden(name string) bool { return strings.HasPrefix(name, ".") && name != "." && name != ".." }
-
-// onThisMachine names the machine: a file that only the client has is a common mistake (B-48).
-func onThisMachine() string {
-	host, err := os.Hostname()
-	if err != nil {
-		return ""
-	}
-	return " (on " + host + ")"
 }
 
 // cut makes splits of files: ranges of large ones, several small ones together. If splits are timed, each has a
@@ -179,7 +72,7 @@ func (c *config) cut(files []part, subtasks int, timed bool) ([]stream.Split, er
 		for from := int64(0); from < f.Size; {
 			p := f
 			p.From = from
-			if !c.whole && compression(f.Path) == "" {
+			if !c.whole && compressionOf(f.Path, nil) == "" {
 				// The rest goes into this split too if it is small.
 				if room := size - filled; f.Size-from > room+size/8 {
 					p.To = from + room
@@ -207,7 +100,7 @@ func newSplit(parts []part) (stream.Split, error) {
 	}
 	sum := sha256.Sum256(data)
 	return stream.Split{
-		ID:   fmt.Sprintf("%s:%d-%s", parts[0].Path, parts[0].From, hex.EncodeToString(sum[:8])),
+		ID:   fmt.Sprintf("%s:%d-%s", shown(parts[0].Path), parts[0].From, hex.EncodeToString(sum[:8])),
 		Data: data,
 	}, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/accumulators"
 	"github.com/flink-go/flink-go/internal/flowcontrol"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/network"
 )
 
@@ -106,7 +107,7 @@ func Start(cfg Config) *Task {
 		log: cfg.Log.With(keyVertex, v.Name, keySubtask, cfg.Attempt.Subtask, keyAttempt, cfg.Attempt.Attempt),
 	}
 	t.flush.init(cfg.Job.Config.BufferTimeout)
-	t.ctx, t.end = context.WithCancelCause(context.Background())
+	t.ctx, t.end = context.WithCancelCause(storage.WithRegistry(context.Background(), cfg.Storage))
 	t.edgesIn = t.edges()
 	t.gate = cfg.Network.NewGate(owner{t}, cfg.Attempt, t.edgesIn)
 	t.gate.Notice(t.notice(t.lookAhead))

@@ -105,7 +105,7 @@ func (k *Task) deliver(e *pb.SourceEvent) {
 type failure struct{ err error }
 
 func newTask(t testing.TB, coord *coordinator) *Task {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // with its values
 	t.Cleanup(cancel)
 	return &Task{ctx: ctx, cancel: cancel, now: Start, coord: coord, wake: make(chan struct{}, 1), Counters: map[string]*operator.Counter{}}
 }

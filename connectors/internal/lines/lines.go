@@ -27,9 +27,10 @@ func (e *TooLongError) Error() string { return fmt.Sprintf("line is longer than 
 // Scanner returns the lines of a reader. Lines are substrings of chunks that are never written again once a line was
 // returned from them, so they stay valid; one that is kept holds its chunk in memory.
 type Scanner struct {
-	src   io.Reader
-	until int64 // a line that starts here or behind belongs to somebody else
-	limit int
+	src     io.Reader
+	until   int64 // a line that starts here or behind belongs to somebody else
+	limit   int
+	lineEnd byte
 
 	buf  []byte
 	pos  int   // start of the next line in buf
@@ -50,11 +51,32 @@ func NewScanner(src io.Reader, offset int64, hint int64, limit int) *Scanner {
 	if limit <= 0 {
 		limit = DefaultLimit
 	}
-	return &Scanner{src: src, until: math.MaxInt64, limit: limit, buf: make([]byte, size), base: offset}
+	return &Scanner{src: src, until: math.MaxInt64, limit: limit, lineEnd: '\n', buf: make([]byte, size), base: offset}
 }
 
 // Until lets the Scanner end before the first line that starts at or behind place offset of the source.
 func (s *Scanner) Until(offset int64) { s.until = offset }
+
+// EndLinesWith sets the byte that ends a line, which is \n unless set.
+func (s *Scanner) EndLinesWith(b byte) { s.lineEnd = b }
+
+// Unread returns the text from Place on, as far as it was read: for records that span lines.
+func (s *Scanner) Unread() string { return rawmem.String(s.buf[s.pos:s.end]) }
+
+// ReadMore extends Unread. It returns io.EOF at the end of the source.
+func (s *Scanner) ReadMore() error {
+	if s.last != nil {
+		return s.last
+	}
+	s.fill()
+	return nil
+}
+
+// Skip consumes n bytes of Unread.
+func (s *Scanner) Skip(n int) {
+	s.pos += n
+	s.seen = max(s.seen, s.pos)
+}
 
 // Offset returns the place in the source of the line that Next returned last, or of the error.
 func (s *Scanner) Offset() int64 { return s.from }
@@ -69,7 +91,7 @@ func (s *Scanner) Read() int64 { return s.base + int64(s.end) }
 func (s *Scanner) Next() (string, error) {
 	for {
 		s.from = s.base + int64(s.pos)
-		if i := bytes.IndexByte(s.buf[s.seen:s.end], '\n'); i >= 0 {
+		if i := bytes.IndexByte(s.buf[s.seen:s.end], s.lineEnd); i >= 0 {
 			if s.from >= s.until {
 				return "", io.EOF
 			}
@@ -106,7 +128,7 @@ func (s *Scanner) Next() (string, error) {
 
 // Pending tells whether Next would return something without reading.
 func (s *Scanner) Pending() bool {
-	return s.last != nil || bytes.IndexByte(s.buf[s.seen:s.end], '\n') >= 0
+	return s.last != nil || bytes.IndexByte(s.buf[s.seen:s.end], s.lineEnd) >= 0
 }
 
 // text drops the \r of a line end and makes the line a string on the same memory.
@@ -152,7 +174,7 @@ func (s *Scanner) discard() {
 		if s.last == nil && s.base < s.until {
 			s.fill()
 		}
-		if i := bytes.IndexByte(s.buf[:s.end], '\n'); i >= 0 {
+		if i := bytes.IndexByte(s.buf[:s.end], s.lineEnd); i >= 0 {
 			s.pos, s.seen = i+1, i+1
 			return
 		}

@@ -2,7 +2,12 @@
 
 package file
 
-import "errors"
+import (
+	"errors"
+	"os"
+)
 
 // renameNew cannot rename a file in one step unless there is one of that name.
 func renameNew(_, _ string) error { return errors.ErrUnsupported }
+
+func tryLock(*os.File) bool { return true }

@@ -1,0 +1,323 @@
+package file
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/api/stream/state"
+	"github.com/flink-go/flink-go/internal/drops"
+)
+
+// How many full parts may wait for a checkpoint to make them durable. Those for remote storage take temporary space.
+const (
+	maxWaitingLocal  = 16
+	maxWaitingRemote = 2
+)
+
+// output is the part files of one subtask. It is used by the task's goroutine only, but for Commit and what Prepare
+// returns.
+//
+// In a job with checkpoints a part is in progress until it is full or a checkpoint begins, then pending, under a hidden
+// name that is in the checkpoint, and finished when the checkpoint is complete. Hidden names hold job, operator and
+// attempt: an attempt that is not the job's any more, but does not know it, writes to files that nobody else has, and a
+// job may have several sinks that write to one directory. All hidden files are in the top directory, so that one listing
+// finds what an attempt has left.
+type output struct {
+	ctx   *stream.RuntimeContext
+	c     *sinkConfig
+	fs    fileSystem
+	dir   string // in fs
+	owner owner
+
+	active map[string]*activePart // by partition: "" or a path that ends with a slash
+	latest *activePart            // that was written to, nil if it has ended
+	key    []byte                 // the partition of the current record
+	uses   int64                  // of parts, to tell which was written to least recently
+	spare  []*activePart          // ended, with buffers and compressors to use again
+	err    error                  // of a file, see fail
+
+	full     []*fullPart // that wait for the next checkpoint
+	prepared []*fullPart // that a checkpoint has, but perhaps not durably
+
+	// What the next parts are called, so that no name is used again though files may have been moved away.
+	number  int
+	numbers *state.OperatorList[nextPart]
+	others  []nextPart // of subtasks that there are not any more
+
+	leftovers
+}
+
+// nextPart is the number of the next part of a subtask.
+type nextPart struct{ Subtask, Number int }
+
+// openOutput prepares the directory and removes what earlier attempts left there that no checkpoint has.
+func openOutput(ctx *stream.RuntimeContext, c *sinkConfig) (*output, error) {
+	o := &output{
+		ctx: ctx, c: c, active: map[string]*activePart{}, numbers: state.NewUnionList[nextPart]("next part"),
+		owner: owner{ctx.JobID().String(), ctx.OperatorID().String(), strings.ToLower(rand.Text()[:10]), ctx.AttemptOrder()},
+	}
+	if err := o.makeDirectory(); err != nil {
+		return nil, fmt.Errorf("output directory: %w", err)
+	}
+	if err := o.restoreNumber(); err != nil {
+		return nil, fmt.Errorf("output directory: %w", err)
+	}
+	return o, o.findLeftovers()
+}
+
+func (o *output) makeDirectory() (err error) {
+	if o.fs, o.dir, err = resolve(o.ctx.Context(), o.c.dir); err != nil {
+		return err
+	}
+	if !isRemote(o.c.dir) {
+		// Transactions name the directory, and may be committed by a process with another working directory.
+		if o.dir, err = absolute(o.dir); err != nil {
+			return err
+		}
+		if err := checkOutlivesWorker(o.dir); err != nil {
+			return stream.Permanent(err)
+		}
+	}
+	return o.fs.mkdirAll(o.ctx.Context(), o.dir)
+}
+
+// hasUniqueNames tells whether final names have a random part. Otherwise they are only numbered, which takes a listing
+// of the directory and a rename that replaces nothing.
+func (o *output) hasUniqueNames() bool { return isRemote(o.c.dir) || o.c.partitions != nil }
+
+func (o *output) restoreNumber() error {
+	for n := range o.numbers.All(o.ctx) {
+		switch {
+		case n.Subtask == o.ctx.SubtaskIndex():
+			o.number = max(o.number, n.Number)
+		case n.Subtask >= o.ctx.Parallelism() && o.mine(n.Subtask):
+			o.others = append(o.others, n)
+		}
+	}
+	if o.hasUniqueNames() {
+		return nil
+	}
+	prefix := fmt.Sprintf("part-%d-", o.ctx.SubtaskIndex())
+	entries, err := o.fs.list(o.ctx.Context(), o.dir, prefix)
+	for _, e := range entries {
+		digits, _, _ := strings.Cut(e.name[len(prefix):], ".")
+		if n, err := strconv.Atoi(digits); err == nil {
+			o.number = max(o.number, n+1)
+		}
+	}
+	return err
+}
+
+// mine tells whether this subtask is responsible for what another had under another parallelism.
+func (o *output) mine(subtask int) bool {
+	return subtask >= 0 && subtask%o.ctx.Parallelism() == o.ctx.SubtaskIndex()
+}
+
+// partOf returns the part in progress of a partition, and begins one if there is none.
+func (o *output) partOf(partition []byte) (*activePart, error) {
+	if o.err != nil {
+		return nil, o.err
+	}
+	p := o.active[string(partition)]
+	if p == nil {
+		var err error
+		if p, err = o.begin(string(partition)); err != nil {
+			return nil, o.fail(err)
+		}
+	}
+	o.uses++
+	o.latest, p.used = p, o.uses
+	return p, nil
+}
+
+func byUse(a, b *activePart) int { return cmp.Compare(a.used, b.used) }
+
+func (o *output) begin(partition string) (p *activePart, err error) {
+	if len(o.active) >= o.c.maxOpen {
+		if err := o.roll(slices.MinFunc(slices.Collect(maps.Values(o.active)), byUse)); err != nil {
+			return nil, err
+		}
+	}
+	if last := len(o.spare) - 1; last >= 0 {
+		p, o.spare = o.spare[last], o.spare[:last]
+	} else if p, err = newActivePart(o.c.compression); err != nil {
+		return nil, err
+	}
+	f, err := o.fs.create(path.Join(o.dir, o.owner.hiddenName(o.ctx.SubtaskIndex(), o.number)+inProgress))
+	if err != nil {
+		return nil, fmt.Errorf("begin part file: %w", err)
+	}
+	p.start(f, partition, o.number, o.c.header)
+	o.active[partition] = p
+	o.number++
+	if o.c.rollEvery > 0 {
+		// The task drops the function when it has ended; Close stops the timer.
+		p.timer = time.AfterFunc(o.c.rollEvery, func() {
+			o.ctx.Run(func() {
+				if p.file == f && o.err == nil {
+					_ = o.roll(p) // it has ended the attempt if it failed
+				}
+			})
+		})
+	}
+	return p, nil
+}
+
+// fail ends the attempt with an error of a file, which is that of all calls from now on. It is not the fault of the
+// record that is being written, and others may be lost that were accepted: so no policy may go on with the next one.
+func (o *output) fail(err error) error {
+	if o.err == nil {
+		o.err, o.latest = err, nil
+		o.ctx.Run(func() { o.ctx.Fail(err) })
+	}
+	return o.err
+}
+
+// wrote follows each record.
+func (o *output) wrote(p *activePart) error {
+	if len(p.buf) >= bufferSize {
+		if err := p.flush(); err != nil {
+			return o.fail(err)
+		}
+	}
+	if p.size+int64(len(p.buf)) >= o.c.rollSize {
+		return o.roll(p)
+	}
+	return nil
+}
+
+// Flush gives what is buffered to the operating system, unless there are partitions: nobody reads parts in progress.
+func (o *output) Flush() error {
+	if p := o.active[""]; p != nil && o.err == nil {
+		if err := p.flush(); err != nil {
+			return o.fail(err)
+		}
+	}
+	return o.err
+}
+
+// roll ends a part in progress: without checkpoints it is finished at once, else by the next one.
+func (o *output) roll(p *activePart) error {
+	full, err := o.end(p)
+	if err != nil {
+		return err
+	}
+	ctx, maxWaiting := o.ctx.Context(), maxWaitingLocal
+	if isRemote(o.c.dir) {
+		maxWaiting = maxWaitingRemote
+	}
+	if o.ctx.Checkpointing() {
+		if o.full = append(o.full, full); len(o.full) > maxWaiting {
+			err = o.full[len(o.full)-1-maxWaiting].durable(ctx)
+		}
+	} else if err = errors.Join(full.durable(ctx), full.close()); err == nil {
+		err = o.fs.publish(ctx, o.dir, &full.pendingPart)
+	}
+	if err != nil {
+		return o.fail(err)
+	}
+	return nil
+}
+
+// end completes the content of a part in progress.
+func (o *output) end(p *activePart) (*fullPart, error) {
+	if err := p.complete(); err != nil {
+		return nil, o.fail(err)
+	}
+	subtask := o.ctx.SubtaskIndex()
+	full := &fullPart{fs: o.fs, dir: o.dir, file: p.stop(), pendingPart: pendingPart{
+		Dir: o.fs.location(o.dir), File: o.owner.hiddenName(subtask, p.number) + pending,
+		Subtask: subtask, Number: p.number, Suffix: o.c.suffix, Size: p.size,
+	}}
+	if o.hasUniqueNames() {
+		full.Name = fmt.Sprintf("%spart-%d-%d-%s%s", p.partition, subtask, p.number, o.owner.random, o.c.suffix)
+	}
+	delete(o.active, p.partition)
+	o.latest, o.spare = nil, append(o.spare, p)
+	return full, nil
+}
+
+// Prepare implements stream.Transactional.
+func (o *output) Prepare() ([]stream.Prepared, error) {
+	if o.err != nil {
+		return nil, o.err
+	}
+	for _, p := range slices.SortedFunc(maps.Values(o.active), byUse) {
+		full, err := o.end(p)
+		if err != nil {
+			return nil, err
+		}
+		o.full = append(o.full, full)
+	}
+	o.prepared = slices.DeleteFunc(o.prepared, func(f *fullPart) bool { return f.closed.Load() })
+	var prepared []stream.Prepared
+	for _, full := range o.full {
+		data, err := json.Marshal(full.pendingPart)
+		if err != nil {
+			return nil, err
+		}
+		prepared = append(prepared, stream.Prepared{Data: data, Durable: full.durable})
+	}
+	o.prepared = append(o.prepared, o.full...)
+	o.full = nil
+	return prepared, nil
+}
+
+// SnapshotState implements stream.CheckpointedFunction.
+func (o *output) SnapshotState(ctx *stream.SnapshotContext) error {
+	o.numbers.Set(ctx, append(slices.Clone(o.others), nextPart{ctx.SubtaskIndex(), o.number}))
+	o.writers.Set(ctx, append(slices.Clone(o.predecessors), o.owner.job))
+	return nil
+}
+
+// Commit implements stream.Transactional.
+func (o *output) Commit(ctx context.Context, t stream.Transaction) error {
+	part, err := parsePending(t)
+	if err != nil {
+		return err
+	}
+	fs, dir := fileSystem(localFiles{}), part.Dir
+	if part.Name != "" { // a part without one is local, whatever its directory is called
+		if fs, dir, err = resolve(ctx, part.Dir); err != nil {
+			return err
+		}
+	}
+	err = fs.publish(ctx, dir, &part)
+	if !errors.Is(err, errLost) {
+		return err
+	}
+	if of, _, _ := parseHiddenName(part.File); of == o.owner {
+		return stream.Permanent(fmt.Errorf("the pending part %s was deleted from %s before it was committed: its "+
+			"records are lost, unless the job is restored from an earlier checkpoint", part.File, shown(part.Dir)))
+	}
+	drops.Notice(o.ctx.Log(), "a part file is neither pending nor finished: taken for finished and moved away. If it is "+
+		"on another machine, let the sink write to a directory that all machines share",
+		"directory", shown(part.Dir), "file", part.File)
+	return nil
+}
+
+// Close leaves files in progress where they are: the next attempt removes them, and after a cancellation a person may
+// want them.
+func (o *output) Close() error {
+	var errs []error
+	for _, full := range slices.Concat(o.full, o.prepared) {
+		errs = append(errs, full.close())
+	}
+	for _, p := range o.active {
+		errs = append(errs, p.stop().Close())
+	}
+	o.full, o.prepared, o.latest = nil, nil, nil
+	clear(o.active)
+	return errors.Join(errs...)
+}

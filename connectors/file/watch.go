@@ -1,0 +1,204 @@
+package file
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/drops"
+	"github.com/flink-go/flink-go/internal/retry"
+)
+
+const (
+	maxWatchedFiles   = 1_000_000 // whose names checkpoints hold for one source
+	maxWatchedReaders = 16        // files that a subtask reads at a time
+)
+
+// Watch makes the source unbounded: it lists its paths at this interval and reads each new file once, when the file has
+// not changed for one interval. Files are told apart by their paths, so later changes to one are not read.
+//
+// Checkpoints hold the paths of the files that exist, and forget those that were deleted or are older than MaxAge.
+func Watch(interval time.Duration) Option {
+	return func(c *config) {
+		if c.watch = interval; interval <= 0 {
+			c.faults = append(c.faults, fmt.Sprintf("watch interval %s: want more than 0", interval))
+		}
+	}
+}
+
+// MaxAge makes Watch ignore files that were last modified more than d ago. It bounds the state for a directory that is
+// never cleaned up, and must exceed the longest downtime of the job.
+func MaxAge(d time.Duration) Option {
+	return func(c *config) {
+		if c.maxAge = d; d <= 0 {
+			c.faults = append(c.faults, fmt.Sprintf("maximum age %s: want more than 0", d))
+		}
+	}
+}
+
+// watchFiles reports a split for each file, again and again. The runtime drops those that it knows.
+func (c *config) watchFiles(ctx *stream.RuntimeContext, found func(...stream.Split)) error {
+	noticed := map[string]bool{}
+	notice := func(message, path string) {
+		if !noticed[path] {
+			noticed[path] = true
+			drops.Notice(ctx.Log(), message, "path", path)
+		}
+	}
+	var previous map[string]sighting
+	for {
+		files, err := c.find(ctx.Context(), notice)
+		switch {
+		case err != nil && (previous == nil || ctx.Context().Err() != nil):
+			return err
+		case err != nil: // a partial listing would make the runtime forget files, and read them again
+			drops.Notice(ctx.Log(), "listing the input failed and is tried again", "cause", err)
+		default:
+			var splits []stream.Split
+			if splits, previous, err = c.splitPerFile(ctx, files, previous); err != nil {
+				return err
+			}
+			found(splits...)
+		}
+		if err := retry.Sleep(ctx.Context(), c.watch); err != nil {
+			return err
+		}
+	}
+}
+
+// sighting is what the last listing showed of a file.
+type sighting struct {
+	split   stream.Split
+	size    int64
+	settled bool // it had this size in the listing before, too
+}
+
+func (c *config) splitPerFile(
+	ctx *stream.RuntimeContext, files []part, previous map[string]sighting,
+) ([]stream.Split, map[string]sighting, error) {
+	var splits []stream.Split
+	current := make(map[string]sighting, len(previous))
+	for _, f := range files {
+		// An empty file may be one whose writer has yet to flush.
+		if f.Size == 0 || c.maxAge > 0 && time.Since(f.Modified) > c.maxAge {
+			continue
+		}
+		s, known := previous[f.Path]
+		if s.settled && s.size != f.Size {
+			drops.Notice(ctx.Log(), "a watched file has changed, and is not read again: write files under a name that "+
+				"begins with a dot, and rename them when they are complete", "path", shown(f.Path))
+		}
+		if !known {
+			data, err := json.Marshal([]part{{Path: f.Path, Watched: true}})
+			if err != nil {
+				return nil, nil, fmt.Errorf("encode split: %w", err)
+			}
+			s.split = stream.Split{ID: shown(f.Path), Data: data}
+		}
+		current[f.Path] = sighting{s.split, f.Size, s.size == f.Size}
+		splits = append(splits, s.split)
+	}
+	if len(splits) > maxWatchedFiles {
+		return nil, nil, fmt.Errorf("%d files are watched, more than %d: delete old ones or set file.MaxAge",
+			len(splits), maxWatchedFiles)
+	}
+	return splits, current, nil
+}
+
+// watcher opens the splits of one subtask. The runtime opens all splits of an unbounded source at once, so their
+// readers take turns at being among the few that have a file open.
+type watcher struct {
+	ctx     *stream.RuntimeContext
+	c       *config
+	format  func(*partReader) splitReader
+	reading int
+}
+
+type typedWatcher[T any] struct{ *watcher }
+
+func (w typedWatcher[T]) OpenSplit(split stream.Split) (stream.Reader[T], error) {
+	parts, err := newPartReader(w.ctx, w.c, split)
+	if err != nil {
+		return nil, err
+	}
+	r := &watchedReader{splitReader: w.format(parts), watcher: w.watcher, parts: parts, settled: !parts.awaitsFile()}
+	return typedWatchedReader[T]{r}, nil
+}
+
+func (*watcher) Close() error { return nil }
+
+// watchedReader starts to read a file when it has stopped changing, and the subtask has room for it.
+type watchedReader struct {
+	splitReader
+	watcher  *watcher
+	parts    *partReader
+	due      time.Time // of the next look at the file; zero: there was none yet
+	settled  bool
+	admitted bool
+}
+
+type typedWatchedReader[T any] struct{ *watchedReader }
+
+func (r typedWatchedReader[T]) Next(v *T) (int64, stream.Status, error) { return r.read(v) }
+
+func (r *watchedReader) read(v any) (int64, stream.Status, error) {
+	if !r.admitted {
+		if r.watcher.reading >= maxWatchedReaders {
+			return 0, stream.Waiting, nil // not Idle: the file must hold back the watermark
+		}
+		if !r.settled {
+			if status, err := r.look(); err != nil || status != stream.Record {
+				return 0, status, err
+			}
+		}
+		r.settled, r.admitted = true, true
+		r.watcher.reading++
+	}
+	return r.splitReader.read(v)
+}
+
+// Pause implements stream.Pauser. Watermark alignment may be waiting for a file that has no room yet.
+func (r *watchedReader) Pause() {
+	if r.admitted {
+		r.admitted = false
+		if r.watcher.reading--; r.watcher.reading == maxWatchedReaders-1 {
+			r.watcher.ctx.Run(func() {})
+		}
+	}
+}
+
+// Resume implements stream.Pauser.
+func (*watchedReader) Resume() {}
+
+func (r *watchedReader) Close() error {
+	r.Pause()
+	return r.splitReader.Close()
+}
+
+// look returns stream.Record when the file can be read.
+func (r *watchedReader) look() (stream.Status, error) {
+	ctx, p, interval := r.parts.ctx, &r.parts.parts[0], r.parts.c.watch
+	if ctx.Now().Before(r.due) {
+		return stream.IdleUntil(r.due), nil
+	}
+	fs, name, err := resolve(ctx.Context(), p.Path)
+	if err != nil {
+		return 0, err
+	}
+	e, err := fs.stat(ctx.Context(), name)
+	if isMissing(err) {
+		ctx.ReportMissing(0, fmt.Errorf("a watched file was removed before it was read: %w", err))
+		return stream.End, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	unchanged := !r.due.IsZero() && e.size == p.Size && e.modified.Equal(p.Modified)
+	p.To, p.Size, p.Modified = e.size, e.size, e.modified
+	if unchanged || r.due.IsZero() && time.Since(e.modified) > interval+time.Second { // times may be whole seconds
+		return stream.Record, nil
+	}
+	r.due = ctx.Now().Add(interval)
+	return stream.IdleUntil(r.due), nil
+}
