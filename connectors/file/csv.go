@@ -39,7 +39,10 @@ func CSV[T any](path string, opts ...Option) stream.Source[T] {
 func Comma(r rune) Option { return func(c *config) { c.csv.Comma = r } }
 
 // DecimalComma makes the comma the decimal separator of CSV numbers, and the point that of thousands.
-func DecimalComma() Option { return func(c *config) { c.csv.DecimalComma = true } }
+func DecimalComma() Option { return func(c *config) { c.csv.Decimal = ',' } }
+
+// DecimalPoint says that commas in CSV numbers separate thousands. Without it 1,234 is refused as ambiguous.
+func DecimalPoint() Option { return func(c *config) { c.csv.Decimal = '.' } }
 
 // NoHeader says that CSV files have no header, and names their columns. Without names they are the fields of the struct
 // in their order.

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -136,7 +137,7 @@ func (l localFiles) mkdirAll(ctx context.Context, dir string) error {
 	info, statErr := os.Stat(dir)
 	switch {
 	case statErr != nil || !info.IsDir():
-		return onThisMachine(errors.Join(err, statErr))
+		return onThisMachine(cmp.Or(err, statErr))
 	case err != nil:
 		return nil //nolint:nilerr // it was there
 	}

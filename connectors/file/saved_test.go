@@ -111,6 +111,7 @@ func TestSavedCSV(t *testing.T) {
 		"no header":       {content: rows, opts: []Option{NoHeader()}},
 		"named columns":   {content: with(header, "", "\n", ",x\n"), opts: []Option{NoHeader("name", "unit_price", "at", "note")}},
 		"decimal comma":   {content: german, opts: []Option{DecimalComma()}},
+		"thousands":       {content: with("1200", `"1,200"`), opts: []Option{DecimalPoint()}},
 		"windows-1252":    {content: with("ë", "\xeb"), opts: []Option{Encoding(charmap.Windows1252)}},
 		"day first":       {content: dayFirst, opts: []Option{TimeLayout("02/01/2006 15:04"), TimeZone(time.FixedZone("", 3600))}},
 

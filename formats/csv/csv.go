@@ -24,7 +24,10 @@ func Comma(r rune) Option { return func(o *options) { o.Comma = r } }
 func Columns(names ...string) Option { return func(o *options) { o.Columns = names } }
 
 // DecimalComma makes the comma the decimal separator, and the point that of thousands.
-func DecimalComma() Option { return func(o *options) { o.DecimalComma = true } }
+func DecimalComma() Option { return func(o *options) { o.Decimal = ',' } }
+
+// DecimalPoint says that commas in numbers separate thousands. Without it 1,234 is refused as ambiguous.
+func DecimalPoint() Option { return func(o *options) { o.Decimal = '.' } }
 
 // TimeLayout adds layouts of package time for reading. The first is used for writing in place of RFC 3339.
 func TimeLayout(layouts ...string) Option {

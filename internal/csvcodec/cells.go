@@ -61,7 +61,7 @@ func cellTypeOf(t reflect.Type, o *Options) (cellType, bool) {
 	case t.Kind() == reflect.Bool:
 		return cellsOf(parseBool, func(dst []byte, b bool) ([]byte, error) { return strconv.AppendBool(dst, b), nil }), true
 	}
-	cells, ok := numberCells(t, o.DecimalComma)
+	cells, ok := numberCells(t, o.Decimal)
 	cells.number = true
 	return cells, ok
 }

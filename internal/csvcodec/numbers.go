@@ -8,41 +8,41 @@ import (
 	"strings"
 )
 
-func numberCells(t reflect.Type, decimalComma bool) (cells cellType, ok bool) {
+func numberCells(t reflect.Type, decimal byte) (cells cellType, ok bool) {
 	switch t.Kind() {
 	case reflect.Int:
-		cells = signedCells[int](t.Bits(), decimalComma)
+		cells = signedCells[int](t.Bits(), decimal)
 	case reflect.Int8:
-		cells = signedCells[int8](t.Bits(), decimalComma)
+		cells = signedCells[int8](t.Bits(), decimal)
 	case reflect.Int16:
-		cells = signedCells[int16](t.Bits(), decimalComma)
+		cells = signedCells[int16](t.Bits(), decimal)
 	case reflect.Int32:
-		cells = signedCells[int32](t.Bits(), decimalComma)
+		cells = signedCells[int32](t.Bits(), decimal)
 	case reflect.Int64:
-		cells = signedCells[int64](t.Bits(), decimalComma)
+		cells = signedCells[int64](t.Bits(), decimal)
 	case reflect.Uint:
-		cells = unsignedCells[uint](t.Bits(), decimalComma)
+		cells = unsignedCells[uint](t.Bits(), decimal)
 	case reflect.Uint8:
-		cells = unsignedCells[uint8](t.Bits(), decimalComma)
+		cells = unsignedCells[uint8](t.Bits(), decimal)
 	case reflect.Uint16:
-		cells = unsignedCells[uint16](t.Bits(), decimalComma)
+		cells = unsignedCells[uint16](t.Bits(), decimal)
 	case reflect.Uint32:
-		cells = unsignedCells[uint32](t.Bits(), decimalComma)
+		cells = unsignedCells[uint32](t.Bits(), decimal)
 	case reflect.Uint64:
-		cells = unsignedCells[uint64](t.Bits(), decimalComma)
+		cells = unsignedCells[uint64](t.Bits(), decimal)
 	case reflect.Float32:
-		cells = floatCells[float32](t.Bits(), decimalComma)
+		cells = floatCells[float32](t.Bits(), decimal)
 	case reflect.Float64:
-		cells = floatCells[float64](t.Bits(), decimalComma)
+		cells = floatCells[float64](t.Bits(), decimal)
 	}
 	return cells, cells.parse != nil
 }
 
-func signedCells[V int | int8 | int16 | int32 | int64](bits int, decimalComma bool) cellType {
+func signedCells[V int | int8 | int16 | int32 | int64](bits int, decimal byte) cellType {
 	return cellsOf(func(text string) (V, error) {
 		n, err := strconv.ParseInt(text, 10, bits)
 		if err != nil {
-			if text, err = plainInteger(text, decimalComma); err == nil {
+			if text, err = plainInteger(text, decimal); err == nil {
 				n, err = strconv.ParseInt(text, 10, bits)
 			}
 		}
@@ -50,11 +50,11 @@ func signedCells[V int | int8 | int16 | int32 | int64](bits int, decimalComma bo
 	}, func(dst []byte, n V) ([]byte, error) { return strconv.AppendInt(dst, int64(n), 10), nil })
 }
 
-func unsignedCells[V uint | uint8 | uint16 | uint32 | uint64](bits int, decimalComma bool) cellType {
+func unsignedCells[V uint | uint8 | uint16 | uint32 | uint64](bits int, decimal byte) cellType {
 	return cellsOf(func(text string) (V, error) {
 		n, err := strconv.ParseUint(text, 10, bits)
 		if err != nil {
-			if text, err = plainInteger(text, decimalComma); err == nil {
+			if text, err = plainInteger(text, decimal); err == nil {
 				n, err = strconv.ParseUint(strings.TrimPrefix(text, "+"), 10, bits)
 			}
 		}
@@ -62,14 +62,14 @@ func unsignedCells[V uint | uint8 | uint16 | uint32 | uint64](bits int, decimalC
 	}, func(dst []byte, n V) ([]byte, error) { return strconv.AppendUint(dst, uint64(n), 10), nil })
 }
 
-func floatCells[V float32 | float64](bits int, decimalComma bool) cellType {
+func floatCells[V float32 | float64](bits int, decimal byte) cellType {
 	return cellsOf(func(text string) (V, error) {
-		if !decimalComma {
+		if decimal != ',' {
 			if x, err := strconv.ParseFloat(text, bits); err == nil {
 				return V(x), nil
 			}
 		}
-		text, err := plainNumber(text, decimalComma)
+		text, err := plainNumber(text, decimal)
 		if err != nil {
 			return 0, err
 		}
@@ -78,7 +78,7 @@ func floatCells[V float32 | float64](bits int, decimalComma bool) cellType {
 	}, func(dst []byte, x V) ([]byte, error) {
 		start := len(dst)
 		dst = strconv.AppendFloat(dst, float64(x), 'g', -1, bits)
-		if point := bytes.IndexByte(dst[start:], '.'); decimalComma && point >= 0 {
+		if point := bytes.IndexByte(dst[start:], '.'); decimal == ',' && point >= 0 {
 			dst[start+point] = ','
 		}
 		return dst, nil
@@ -86,20 +86,20 @@ func floatCells[V float32 | float64](bits int, decimalComma bool) cellType {
 }
 
 var (
-	errComma = errors.New("if the comma is a decimal separator set DecimalComma, else remove the thousands separators")
+	errComma = errors.New("set DecimalComma if commas separate decimals, or DecimalPoint if they separate thousands")
 	errPoint = errors.New("with DecimalComma a point can only separate thousands")
 )
 
 var typography = strings.NewReplacer("\u2212", "-", "\u00a0", " ", "\u202f", " ", "\u2009", " ", "\u2019", "'")
 
 // plainNumber removes padding and thousands separators, and makes the decimal separator a point.
-func plainNumber(text string, decimalComma bool) (string, error) {
-	decimal, thousands, mixedUp := ".", ",", errComma
-	if decimalComma {
-		decimal, thousands, mixedUp = ",", ".", errPoint
+func plainNumber(text string, decimal byte) (string, error) {
+	mark, thousands, mixedUp := ".", ",", errComma
+	if decimal == ',' {
+		mark, thousands, mixedUp = ",", ".", errPoint
 	}
-	whole, fraction, hasFraction := strings.Cut(typography.Replace(strings.TrimSpace(text)), decimal)
-	if !decimalComma && !hasFraction && strings.Count(whole, ",") == 1 {
+	whole, fraction, hasFraction := strings.Cut(typography.Replace(strings.TrimSpace(text)), mark)
+	if decimal == 0 && !hasFraction && strings.Count(whole, ",") == 1 {
 		return "", errComma // 1,234 has two readings
 	}
 	for _, separator := range []string{thousands, " ", "'"} {
@@ -132,8 +132,8 @@ func isGrouped(number, separator string) bool {
 }
 
 // plainInteger is plainNumber without a fraction of zeros, as data frames write it. 1.000 may be a thousand.
-func plainInteger(text string, decimalComma bool) (string, error) {
-	text, err := plainNumber(text, decimalComma)
+func plainInteger(text string, decimal byte) (string, error) {
+	text, err := plainNumber(text, decimal)
 	if whole, fraction, _ := strings.Cut(text, "."); len(fraction) != 3 && strings.Trim(fraction, "0") == "" {
 		text = whole
 	}

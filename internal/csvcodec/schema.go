@@ -16,11 +16,11 @@ import (
 
 // Options say how records are written.
 type Options struct {
-	Comma        rune // 0: a comma, or what the header uses
-	DecimalComma bool
-	Time         timetext.Parser
-	Columns      []string // of records without a header; nil: the fields in their order
-	Spreadsheet  bool     // text that looks like a formula is written with an apostrophe before it
+	Comma       rune // 0: a comma, or what the header uses
+	Decimal     byte // '.' or ','; 0: a point, and 1,234 is refused as ambiguous
+	Time        timetext.Parser
+	Columns     []string // of records without a header; nil: the fields in their order
+	Spreadsheet bool     // text that looks like a formula is written with an apostrophe before it
 }
 
 // Schema maps the fields of a struct to columns.
