@@ -102,6 +102,7 @@ func TestNumbers(t *testing.T) {
 		{"1,234,567;1", "{1234567 1}", "invalid syntax"},
 		{"1 2;1", "invalid syntax", "invalid syntax"},
 		{"3.5;1", "invalid syntax", "can only separate thousands"},
+		{"9223372036854775808;1", "out of range", "out of range"},
 		{"NA;1", "make the field a pointer", "make the field a pointer"},
 		{";1", "omitempty", "omitempty"},
 		{"1;2;3", "wrong number of fields", "wrong number of fields"},

@@ -38,8 +38,23 @@ func numberCells(t reflect.Type, decimal byte) (cells cellType, ok bool) {
 	return cells, cells.parse != nil
 }
 
+// shortDigits parses the common case, a few digits and nothing else, several times faster than strconv.
+func shortDigits(text string) (n uint64, ok bool) {
+	for i := range len(text) {
+		digit := text[i] - '0'
+		if digit > 9 {
+			return 0, false
+		}
+		n = 10*n + uint64(digit)
+	}
+	return n, text != "" && len(text) <= 18
+}
+
 func signedCells[V int | int8 | int16 | int32 | int64](bits int, decimal byte) cellType {
 	return cellsOf(func(text string) (V, error) {
+		if n, ok := shortDigits(text); ok && uint64(V(n)) == n {
+			return V(n), nil
+		}
 		n, err := strconv.ParseInt(text, 10, bits)
 		if err != nil {
 			if text, err = plainInteger(text, decimal); err == nil {
