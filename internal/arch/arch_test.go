@@ -110,7 +110,7 @@ var layers = map[string][]string{
 	"formats/csv":       {"formats", "internal/csvcodec", "internal/timetext"},
 	"internal/csvcodec": {"internal/timetext"},
 	// Files in buckets and HDFS are reached through the storage that the program has linked for checkpoints.
-	"connectors/file": {"formats/", "api/stream", "api/stream/state", "connectors/internal/", "internal/csvcodec", "internal/drops",
+	"connectors/file": {"core", "formats/", "api/stream", "api/stream/state", "connectors/internal/", "internal/csvcodec", "internal/drops",
 		"internal/timetext", "runtime/checkpoint/storage"},
 	// Parquet is a format of whole files, so it is a source and a sink.
 	"formats/parquet": {"api/stream", "connectors/file"},
