@@ -567,9 +567,6 @@ func (s *Server) taskManagerSet(ctx context.Context, tm *pb.TaskManagerInfo) *me
 			m.add(n, told.values[n])
 		}
 	}
-	if m.values["Status.JVM.Memory.Heap.Max"] < 0 { // without a limit the machine sets it
-		m.add("Status.JVM.Memory.Heap.Max", float64(tm.GetHardware().GetPhysicalMemory()))
-	}
 	m.addJVMPools()
 	m.add("Status.Shuffle.Netty.UsedMemory", 0)
 	m.add("Status.Shuffle.Netty.TotalMemory", -1)

@@ -225,11 +225,17 @@ func noCheckpoint(f *Facts) (Finding, bool) {
 // healthy states the evidence of progress.
 func healthy(f *Facts) Finding {
 	evidence := []string{"its sources have finished"}
+	flowing := func(w flow, rate, last string) string {
+		if w.rate > 0 {
+			return rate + perSecond(w.rate)
+		}
+		return fmt.Sprintf("%s a record %s ago", last, f.ago(w.at))
+	}
 	if in := f.input(); in.vertex >= 0 {
-		evidence[0] = "it reads " + perSecond(in.rate)
+		evidence[0] = flowing(in, "it reads ", "it read")
 	}
 	if out := f.output(); out.vertex >= 0 {
-		evidence = append(evidence, "its sinks receive "+perSecond(out.rate))
+		evidence = append(evidence, flowing(out, "its sinks receive ", "a sink received"))
 	}
 	for _, v := range slices.Backward(f.Vertices) {
 		if w, _ := v.watermark(); w != NoWatermark && w != maxWatermark {

@@ -97,7 +97,7 @@ func (p *process) metrics() []*pb.Metric {
 	mapped := s[sampleTotal] - s[sampleReleased] // what the system has given and was not told to take back
 	limit := s[sampleLimit]
 	if limit >= math.MaxInt64 {
-		limit = -1 // none
+		limit = machineBytes() // dashboards divide by it
 	}
 	all := []*pb.Metric{
 		Gauge("Status.JVM.CPU.Load", load),

@@ -36,3 +36,12 @@ func openFiles() (open int, limit uint64, ok bool) {
 	}
 	return len(names) - 1, l.Cur, true // without the one that reads the folder
 }
+
+// machineBytes is the RAM of the machine, -1 if unknown.
+func machineBytes() float64 {
+	var info syscall.Sysinfo_t
+	if syscall.Sysinfo(&info) != nil {
+		return -1
+	}
+	return float64(info.Totalram) * float64(info.Unit)
+}

@@ -32,6 +32,25 @@ func TestExplain(t *testing.T) {
 	}
 }
 
+// A subscriber without a publisher, a publisher whose subscriber has gone, and a subscriber whose publisher has gone.
+func TestExplainPipeline(t *testing.T) {
+	c := startSessionWith(t, 4, "nettyconnector.buffer.memory: 1 mb\nnettyconnector.buffer.disk: 1 mb\n"+
+		"execution.checkpointing.interval: 200 ms\n")
+	held := filepath.Join(binDir, "held")
+	subscriber := c.submit(held, "-by", "missing-publisher")
+	c.awaitCause(t, subscriber, "missing-publisher", "no job publishes it")
+	publisher := c.submit(held, "-by", "pipeline-buffer-full")
+	c.awaitCause(t, subscriber, "none", "")
+	c.flinkGo("cancel", subscriber)
+	c.awaitCause(t, publisher, "pipeline-buffer-full", "is disconnected")
+	c.flinkGo("cancel", publisher)
+
+	publisher, subscriber = c.submit(held, "-by", "pipeline-buffer-full"), c.submit(held, "-by", "missing-publisher")
+	c.awaitCause(t, subscriber, "none", "")
+	c.flinkGo("cancel", publisher)
+	c.awaitCause(t, subscriber, "missing-publisher", "is gone")
+}
+
 func TestExplainSlotFailure(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

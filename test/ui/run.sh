@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The dashboard in a browser, against a cluster of three JobManagers.
+# The dashboard and Apache Flink's web UI in a browser, against a cluster of three JobManagers.
 # Without Node.js, npm or Chromium the test is skipped, or fails if CI is set.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -19,4 +19,10 @@ if [ -z "$bin" ]; then
   trap 'rm -rf "$bin"' EXIT
   (cd ../.. && go build -o "$bin/" ./cmd/flink-go ./test/ui/program)
 fi
-BIN=$bin SHOTS=${SHOTS:-$PWD/../../.cache/screenshots} node --test --test-reporter=spec --test-timeout=2700000 dashboard.test.mjs
+export BIN=$bin SHOTS=${SHOTS:-$PWD/../../.cache/screenshots}
+run() { node --test --test-reporter=spec --test-timeout=2700000 "$1"; }
+run dashboard.test.mjs
+if ! FLINK_HOME=$(../e2e/servers/flink.sh home); then
+  echo "SKIP: Flink's web UI is not tested: run test/e2e/servers/flink.sh install" && [ -z "${CI:-}" ] && exit 0 || exit 1
+fi
+FLINK_HOME=$FLINK_HOME run flink.test.mjs

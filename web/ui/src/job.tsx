@@ -155,7 +155,7 @@ function Actions({ id, say }: { id: string; say: (said: Said) => void }) {
     return "Savepoint: " + String(r.location);
   };
   return (
-    <>
+    <div class="row actions">
       <input value={folder} size={16} aria-label="Savepoint directory" placeholder="savepoint directory" onInput={(e) => choose(e.currentTarget.value)} />
       <button onClick={() => run("Savepoint", savepoint("savepoints", folder ? { "target-directory": folder } : {}))}>Savepoint</button>
       <Ask onYes={() => run("Stopping", savepoint("stop", { drain: false, ...(folder && { targetDirectory: folder }) }))}>Stop with savepoint</Ask>
@@ -164,7 +164,7 @@ function Actions({ id, say }: { id: string; say: (said: Said) => void }) {
           Cancel
         </Ask>
       )}
-    </>
+    </div>
   );
 }
 
