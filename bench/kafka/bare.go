@@ -13,8 +13,10 @@ import (
 // runBare does the work of a job in one loop and one transaction, with the same JSON codec. It has no checkpoints, no
 // watermarks and no shuffle.
 func runBare(ctx context.Context, name, broker, output string) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.ConsumeTopics(inputTopic), kgo.DefaultProduceTopic(output),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.TransactionalID(output), kgo.TransactionTimeout(15*time.Minute),
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.ConsumeTopics(inputTopic),
+		kgo.DefaultProduceTopic(output),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.TransactionalID(output),
+		kgo.TransactionTimeout(15*time.Minute),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		return err

@@ -49,10 +49,12 @@ func generate(ctx context.Context, client *kgo.Client, n int) (map[string]result
 	for i := range n {
 		c := click{
 			TS: 1_700_000_000_000 + int64(i) - random.Int64N(2000), User: fmt.Sprintf("u-%08x", random.IntN(500000)),
-			Page: fmt.Sprint("/products/item-", pages.Uint64()), Country: []string{"DE", "US", "JP", "BR", "IN", "FR"}[random.IntN(6)],
-			Status: []int{200, 304}[random.IntN(2)], Bytes: random.Int64N(90000), Millis: float64(random.IntN(90000)) / 100,
-			Agent: fmt.Sprintf("Mozilla/5.0 (X11; Linux x86_64) Browser/%d.0", 100+random.IntN(40)),
-			Tags:  []string{"web", fmt.Sprint("exp-", random.IntN(9))},
+			Page: fmt.Sprint("/products/item-", pages.Uint64()), Country: []string{"DE", "US", "JP", "BR", "IN",
+				"FR"}[random.IntN(6)],
+			Status: []int{200, 304}[random.IntN(2)], Bytes: random.Int64N(90000),
+			Millis: float64(random.IntN(90000)) / 100,
+			Agent:  fmt.Sprintf("Mozilla/5.0 (X11; Linux x86_64) Browser/%d.0", 100+random.IntN(40)),
+			Tags:   []string{"web", fmt.Sprint("exp-", random.IntN(9))},
 		}
 		if c.Status == 200 {
 			etl = result{etl.rows + 1, etl.bytes + c.Bytes}
@@ -63,7 +65,8 @@ func generate(ctx context.Context, client *kgo.Client, n int) (map[string]result
 		if err != nil {
 			return nil, err
 		}
-		client.Produce(ctx, &kgo.Record{Topic: inputTopic, Partition: int32(i % partitions), Value: value}, sent.Promise())
+		client.Produce(ctx, &kgo.Record{Topic: inputTopic, Partition: int32(i % partitions), Value: value},
+			sent.Promise())
 	}
 	return map[string]result{"etl": etl, "window": window}, sent.Err()
 }

@@ -16,16 +16,22 @@ func runJob(ctx context.Context, name, broker, output string) error {
 	_, err := job.Execute(ctx, name, func(env *stream.Env) {
 		env.Parallelism(2).Checkpointing(stream.Every(checkpointInterval))
 		cluster := kafka.Cluster{Brokers: []string{broker}}
-		source := kafka.SourceConfig{Cluster: cluster, Topics: []string{inputTopic}, Group: output, Stop: kafka.Latest()}
+		source := kafka.SourceConfig{
+			Cluster: cluster, Topics: []string{inputTopic}, Group: output, Stop: kafka.Latest(),
+		}
 		sink := kafka.SinkConfig{Cluster: cluster, Topic: output, ExactlyOnce: true, TransactionalIDPrefix: output}
 		clicks := stream.From(env, kafka.Read(source, json.Format[click]()))
 		if name == "etl" {
-			stream.To(stream.Filter(clicks, func(c click) bool { return c.Status == 200 }), kafka.Write(sink, json.Format[click]()))
+			stream.To(stream.Filter(clicks, func(c click) bool {
+				return c.Status == 200
+			}), kafka.Write(sink, json.Format[click]()))
 			return
 		}
-		timestamps := stream.Timestamps(func(c click) time.Time { return time.UnixMilli(c.TS) }).OutOfOrder(5 * time.Second)
+		timestamps := stream.Timestamps(func(c click) time.Time {
+			return time.UnixMilli(c.TS)
+		}).OutOfOrder(5 * time.Second)
 		byPage := stream.KeyBy(stream.EventTime(clicks, timestamps), func(c click) string { return c.Page })
-		sums := window.Sums(byPage, window.Tumbling(time.Minute), func(c click) int64 { return c.Bytes })
+		sums := window.Sums(byPage, window.Tumbling(time.Minute), func(c click) int64 { return c.Bytes }).UID("traffic")
 		rows := stream.Map(sums, func(r window.Result[string, int64]) traffic { return traffic{r.Key, r.Value} })
 		stream.To(rows, kafka.Write(sink, json.Format[traffic]()))
 	})

@@ -31,11 +31,14 @@ const (
 var (
 	records   = flag.Int("n", 4_000_000, "number of clicks")
 	classPath = flag.String("flink", "", "class path of Flink, its Kafka connector and KafkaClicks; empty: no Flink")
+	flinkHeap = flag.String("flink-heap", "3g", "maximum heap of Flink")
 	profile   = flag.String("cpuprofile", "", "prefix of the files for CPU profiles of the Go engines")
 	engine    = flag.String("engine", "", "run only this engine, on the arguments JOB BROKER OUTPUT")
 )
 
-var goEngines = map[string]func(ctx context.Context, job, broker, output string) error{"flink-go": runJob, "franz-go": runBare}
+var goEngines = map[string]func(ctx context.Context, job, broker, output string) error{
+	"flink-go": runJob, "franz-go": runBare,
+}
 
 func main() {
 	flag.Parse()
@@ -85,7 +88,8 @@ func compare(ctx context.Context) (err error) {
 		return err
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(64<<10), kgo.UnknownTopicRetries(-1))
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(64<<10),
+		kgo.UnknownTopicRetries(-1))
 	if err != nil {
 		return err
 	}
@@ -100,7 +104,8 @@ func compare(ctx context.Context) (err error) {
 	}
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	defer table.Flush()
-	fmt.Fprintln(table, "job\tengine\twall s\tCPU s\trecords per CPU s\tpeak RSS MiB\tspeed vs. Flink\tmemory vs. Flink")
+	fmt.Fprintln(table,
+		"job\tengine\twall s\tCPU s\trecords per CPU s\tpeak RSS MiB\tspeed vs. Flink\tmemory vs. Flink")
 	for _, job := range []string{"etl", "window"} {
 		var flink usage
 		for _, name := range engines {
@@ -108,7 +113,8 @@ func compare(ctx context.Context) (err error) {
 			if err != nil {
 				return fmt.Errorf("%s on %s: %w", job, name, err)
 			}
-			fmt.Fprintf(table, "%s\t%s\t%.1f\t%.2f\t%.0f\t%.0f\t", job, name, u.wall, u.cpu, float64(*records)/u.cpu, u.mib)
+			fmt.Fprintf(table, "%s\t%s\t%.1f\t%.2f\t%.0f\t%.0f\t", job, name, u.wall, u.cpu, float64(*records)/u.cpu,
+				u.mib)
 			if name == "flink" {
 				flink = u
 			} else if flink.cpu > 0 {
@@ -129,10 +135,11 @@ func measure(ctx context.Context, client *kgo.Client, name, job, broker string, 
 	if err != nil {
 		return u, err
 	}
-	cmd := exec.CommandContext(ctx, self, "-engine", name, "-n", fmt.Sprint(*records), "-cpuprofile", *profile, job, broker, output)
+	cmd := exec.CommandContext(ctx, self, "-engine", name, "-n", fmt.Sprint(*records), "-cpuprofile", *profile, job,
+		broker, output)
 	topics := []string{output}
 	if name == "flink" {
-		cmd = exec.CommandContext(ctx, "java", "-Xmx1g", "-cp", *classPath, "KafkaClicks", job, broker, output)
+		cmd = exec.CommandContext(ctx, "java", "-Xmx"+*flinkHeap, "-cp", *classPath, "KafkaClicks", job, broker, output)
 		topics = append(topics, output+"-warm-up")
 	}
 	for _, topic := range topics {

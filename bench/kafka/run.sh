@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The clicks jobs from topic to topic: [FLINK_HOME=DIR] bench/kafka/run.sh [-n CLICKS] [-cpuprofile PREFIX]
+# The clicks jobs from topic to topic: [FLINK_HOME=DIR] bench/kafka/run.sh [-n CLICKS] [-flink-heap 3g] [-cpuprofile PREFIX]
 # It needs Java and Maven. With FLINK_HOME, Apache Flink 2.2 runs too, which needs a JDK.
 cd "$(dirname "$0")/../.."
 . test/e2e/servers/lib.sh

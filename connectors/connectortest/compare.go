@@ -39,6 +39,7 @@ func compare[T any](got, want []T, allowRepeats bool) error {
 		return nil
 	}
 	const shown = 3
-	return fmt.Errorf("of %d records, %d are missing (first: %+v) and %d are unexpected or repeated (first: %+v)", len(want),
+	return fmt.Errorf("of %d records, %d are missing (first: %+v) and %d are unexpected or repeated (first: %+v)",
+		len(want),
 		len(missing), missing[:min(len(missing), shown)], len(surplus), surplus[:min(len(surplus), shown)])
 }

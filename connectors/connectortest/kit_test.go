@@ -30,7 +30,9 @@ func TestSourceKit(t *testing.T) {
 		r, err := open(ctx)
 		return forgetful{r}, err
 	}
-	if !slices.ContainsFunc([]uint64{0, 1, 2, 3, 4}, func(seed uint64) bool { return readCrashing(t, source, numbers(200), seed) != nil }) {
+	if !slices.ContainsFunc([]uint64{0, 1, 2, 3, 4}, func(seed uint64) bool {
+		return readCrashing(t, source, numbers(200), seed) != nil
+	}) {
 		t.Error("a source without positions passes")
 	}
 }
@@ -73,15 +75,16 @@ func (l *ledger) Commit(_ context.Context, t stream.Transaction) error {
 }
 
 func ledgerCase(defect string) SinkCase[int] {
-	return SinkCase[int]{Records: numbers(48), ExactlyOnce: true, New: func(*testing.T) (stream.Sink[int], func() []int) {
-		l := &ledger{defect: defect, done: map[string]bool{}}
-		sink := func(*stream.RuntimeContext) (stream.Writer[int], error) { return &ledgerWriter{ledger: l}, nil }
-		return sink, func() []int {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			return slices.Clone(l.rows)
-		}
-	}}
+	return SinkCase[int]{Records: numbers(48), ExactlyOnce: true,
+		New: func(*testing.T) (stream.Sink[int], func() []int) {
+			l := &ledger{defect: defect, done: map[string]bool{}}
+			sink := func(*stream.RuntimeContext) (stream.Writer[int], error) { return &ledgerWriter{ledger: l}, nil }
+			return sink, func() []int {
+				l.mu.Lock()
+				defer l.mu.Unlock()
+				return slices.Clone(l.rows)
+			}
+		}}
 }
 
 func TestSinkKit(t *testing.T) {

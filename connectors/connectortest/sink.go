@@ -24,8 +24,8 @@ type SinkCase[T any] struct {
 }
 
 // A script has one step per character: a digit crashes the job and restores it with that parallelism, w writes records,
-// s takes a snapshot, c completes it as a checkpoint, and n notifies the sink. S takes and completes a savepoint to stop
-// with, for which n waits until the commit is done. After the script the rest of the input is written.
+// s takes a snapshot, c completes it as a checkpoint, and n notifies the sink. S takes and completes a savepoint to
+// stop with, for which n waits until the commit is done. After the script the rest of the input is written.
 var scenarios = []struct{ name, script string }{
 	{"no failure", "2wscnscnwscn"},
 	{"aborted checkpoint", "2wswscn"},
@@ -145,7 +145,8 @@ func (j *sinkJob[T]) snapshot(kind operator.BarrierKind) error {
 		return err
 	}
 	if _, early := difference(j.visible(), j.Records[:j.completed.written]); len(early) > 0 {
-		return fmt.Errorf("%d records are visible twice or before their checkpoint is complete, such as %+v", len(early), early[0])
+		return fmt.Errorf("%d records are visible twice or before their checkpoint is complete, such as %+v",
+			len(early), early[0])
 	}
 	return nil
 }
@@ -160,7 +161,8 @@ func (j *sinkJob[T]) restart(parallelism int) error {
 		if j.completed.id > 0 {
 			restored = snapshot.Restore(j.completed.id, harness.Operator, j.completed.states)
 		}
-		w, err := harness.OpenSink(j.t, j.sink, harness.Place{Subtask: i, Parallelism: parallelism, Attempt: j.attempt}, restored)
+		w, err := harness.OpenSink(j.t, j.sink, harness.Place{Subtask: i, Parallelism: parallelism, Attempt: j.attempt},
+			restored)
 		if err != nil {
 			return err
 		}

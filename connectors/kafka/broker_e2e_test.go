@@ -3,9 +3,11 @@
 package kafka
 
 import (
+	"encoding/base64"
 	"fmt"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/test/kafka/server"
@@ -29,9 +31,15 @@ func newBroker(t *testing.T) *broker {
 func TestSASLOnARealBroker(t *testing.T) {
 	b := newBroker(t)
 	for _, mechanism := range []Mechanism{Plain, ScramSHA512} {
-		cluster := Cluster{Brokers: []string{realBroker.SASLAddress()}, SASL: &SASL{Mechanism: mechanism, User: "alice"}}
+		cluster := Cluster{
+			Brokers: []string{realBroker.SASLAddress()}, SASL: &SASL{Mechanism: mechanism, User: "alice"},
+		}
 		checkPassword(t, b, cluster, "alice-secret")
 	}
+	encode := base64.RawURLEncoding.EncodeToString
+	claims := fmt.Appendf(nil, `{"sub":"alice","exp":%d}`, time.Now().Add(time.Hour).Unix())
+	cluster := Cluster{Brokers: []string{realBroker.SASLAddress()}, SASL: &SASL{Mechanism: OAuthBearer}}
+	checkPassword(t, b, cluster, encode([]byte(`{"alg":"none"}`))+"."+encode(claims)+".")
 }
 
 // Kafka's console producer and the sink must put each key into the same partition.
@@ -47,7 +55,8 @@ func TestKeysArePartitionedAsInJava(t *testing.T) {
 	_, err := realBroker.Java(input, "org.apache.kafka.tools.ConsoleProducer", "--bootstrap-server", realBroker.Need(t),
 		"--topic", java, "--property", "parse.key=true")
 	must(t, err)
-	must(t, writeAll(t, WriteMessages(SinkConfig{Cluster: b.Cluster, Topic: ours}, formats.Text(), formats.Text()), messages...))
+	must(t, writeAll(t, WriteMessages(SinkConfig{Cluster: b.Cluster, Topic: ours}, formats.Text(), formats.Text()),
+		messages...))
 	partitions := map[string]int32{}
 	for _, r := range b.records(java) {
 		partitions[string(r.Key)] = r.Partition

@@ -66,7 +66,28 @@ func startFake(t *testing.T, options ...kfake.Opt) *kfake.Cluster {
 	fake, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(2)}, options...)...)
 	must(t, err)
 	t.Cleanup(fake.Close)
+	refuseStaleLeases(fake)
 	return fake
+}
+
+// refuseStaleLeases makes the fake check the epoch in InitProducerID, as a real broker does.
+func refuseStaleLeases(fake *kfake.Cluster) {
+	nextEpoch := map[string]int16{}
+	fake.ControlKey(kmsg.InitProducerID.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		request := r.(*kmsg.InitProducerIDRequest)
+		id := request.TransactionalID
+		if id == nil || !strings.HasSuffix(*id, "-lease") {
+			return nil, nil, false
+		}
+		if request.ProducerEpoch >= 0 && request.ProducerEpoch != nextEpoch[*id]-1 {
+			response := request.ResponseKind().(*kmsg.InitProducerIDResponse)
+			response.ErrorCode = kerr.ProducerFenced.Code
+			return response, nil, true
+		}
+		nextEpoch[*id]++
+		return nil, nil, false
+	})
 }
 
 func newFake(t *testing.T) (*broker, *kfake.Cluster) {
@@ -90,9 +111,9 @@ func (b *broker) newClient(options ...kgo.Opt) *kgo.Client {
 
 func (b *broker) topic(partitions int32) string { return b.create("t-"+rand.Text(), partitions) }
 
-func (b *broker) create(name string, partitions int32, configs ...kmsg.CreateTopicsRequestTopicConfig) string {
+func (b *broker) create(name string, partitions int32) string {
 	request := kmsg.NewPtrCreateTopicsRequest()
-	request.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: partitions, ReplicationFactor: 1, Configs: configs}}
+	request.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: partitions, ReplicationFactor: 1}}
 	response, err := request.RequestWith(b.t.Context(), b.client)
 	must(b.t, err)
 	must(b.t, kerr.ErrorForCode(response.Topics[0].ErrorCode))
@@ -113,7 +134,9 @@ func (b *broker) ends(topic string) (ends map[Partition]int64) {
 
 func (b *broker) deleteRecords(topic string, before int64) {
 	request := kmsg.NewPtrDeleteRecordsRequest()
-	request.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}}}
+	request.Topics = []kmsg.DeleteRecordsRequestTopic{
+		{Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}},
+	}
 	response, err := request.RequestWith(b.t.Context(), b.client)
 	must(b.t, err)
 	must(b.t, kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode))

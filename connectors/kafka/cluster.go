@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
@@ -103,7 +104,7 @@ func (s *SASL) secret(ctx context.Context) (string, error) {
 		return strings.TrimRight(string(b), "\r\n"), err
 	case os.Getenv(s.SecretEnv) == "":
 		// Not quoted: a common mistake is to give the secret in place of the variable's name.
-		return "", errors.New("the environment variable that SASL.SecretEnv names is not set; on a cluster, list it in worker.env")
+		return "", errors.New("the variable that SASL.SecretEnv names is not set; on a cluster, list it in worker.env")
 	default:
 		return os.Getenv(s.SecretEnv), nil
 	}
@@ -125,13 +126,28 @@ func (s *SASL) mechanism() sasl.Mechanism {
 	case ScramSHA512:
 		return scram.Sha512(scramAuth)
 	case OAuthBearer:
-		return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+		return bearer{oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
 			token, err := s.secret(ctx)
 			return oauth.Auth{Token: token}, err
-		})
+		})}
 	default:
 		return nil
 	}
+}
+
+// bearer reports a refused token as an authentication error. The broker sends no error code for it, but a challenge.
+type bearer struct{ sasl.Mechanism }
+
+func (b bearer) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+	_, first, err := b.Mechanism.Authenticate(ctx, host)
+	return b, first, err
+}
+
+func (bearer) Challenge(refusal []byte) (done bool, _ []byte, _ error) {
+	if len(refusal) > 0 {
+		return false, nil, fmt.Errorf("%w (%.200q)", kerr.SaslAuthenticationFailed, refusal)
+	}
+	return true, nil, nil
 }
 
 func (t *TLS) load() (*tls.Config, error) {
@@ -179,7 +195,8 @@ func (c *Cluster) connect(ctx context.Context, defaults []kgo.Opt, required ...k
 		}
 		options = append(options, kgo.SASL(c.SASL.mechanism()))
 	}
-	required = append(required, kgo.SeedBrokers(c.Brokers...), kgo.WithContext(ctx), kgo.MaxVersions(protocolVersions()))
+	required = append(required, kgo.SeedBrokers(c.Brokers...), kgo.WithContext(ctx),
+		kgo.MaxVersions(protocolVersions()))
 	return kgo.NewClient(slices.Concat(options, defaults, c.ClientOptions, required)...)
 }
 

@@ -47,7 +47,9 @@ func TestTLSWithClientCertificateAndSCRAM(t *testing.T) {
 	pem := filepath.Join(dir, string(certs.TaskManager)+".pem")
 	pair, err := tls.LoadX509KeyPair(pem, pem)
 	must(t, err)
-	server := &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAnyClientCert, ClientCAs: x509.NewCertPool()}
+	server := &tls.Config{
+		Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAnyClientCert, ClientCAs: x509.NewCertPool(),
+	}
 	fake := startFake(t, kfake.TLS(server), kfake.EnableSASL(), kfake.Superuser(string(ScramSHA256), "alice", "right"))
 	password := filepath.Join(dir, "password")
 	must(t, os.WriteFile(password, []byte("right"), 0o600))
@@ -63,16 +65,20 @@ func TestTLSWithClientCertificateAndSCRAM(t *testing.T) {
 	wantSame(t, got, []string{"a"})
 
 	cluster.TLS = &TLS{}
-	wantError(t, writeAll(t, Write(SinkConfig{Cluster: cluster, Topic: topic}, formats.Text()), "b"), "not trusted", "CAFile")
+	wantError(t, writeAll(t, Write(SinkConfig{Cluster: cluster, Topic: topic}, formats.Text()), "b"), "not trusted",
+		"CAFile")
 }
 
 func TestOptionsAreValidatedWithTheGraph(t *testing.T) {
 	cluster := Cluster{Brokers: []string{"kafka://bob:hunter2@host:9092"}, SASL: &SASL{Mechanism: "GSSAPI"}}
 	env := stream.NewEnv("test", nil)
-	records := stream.From(env, Read(SourceConfig{Cluster: cluster, Topics: []string{"a,b"}, Pattern: "(", Start: Committed()}, formats.Text()))
-	stream.To(records, Write(SinkConfig{ExactlyOnce: true, Compression: "zip", TransactionTimeout: time.Millisecond}, formats.Text()))
+	records := stream.From(env, Read(SourceConfig{Cluster: cluster, Topics: []string{"a,b"}, Pattern: "(",
+		Start: Committed()}, formats.Text()))
+	stream.To(records, Write(SinkConfig{ExactlyOnce: true, Compression: "zip", TransactionTimeout: time.Millisecond},
+		formats.Text()))
 	_, err := env.StreamGraph()
-	wantError(t, err, "Brokers[0] is not one host:port", `"GSSAPI"`, "exactly one of SecretFile", "either Topics or Pattern",
+	wantError(t, err, "Brokers[0] is not one host:port", `"GSSAPI"`, "exactly one of SecretFile",
+		"either Topics or Pattern",
 		`topic name "a,b"`, "Pattern: ", "needs Group", "Brokers is empty", `topic name ""`, `Compression "zip"`,
 		"TransactionTimeout 1ms", "needs a TransactionalIDPrefix")
 	if strings.Contains(err.Error(), "hunter2") {

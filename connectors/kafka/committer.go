@@ -38,9 +38,12 @@ type committer struct {
 
 type offsets map[*partition]position
 
-func newCommitter(task *stream.RuntimeContext, client *kgo.Client, group string, metrics operator.MetricGroup) *committer {
+func newCommitter(
+	task *stream.RuntimeContext, client *kgo.Client, group string, metrics operator.MetricGroup,
+) *committer {
 	if group != "" && !task.Checkpointing() && task.SubtaskIndex() == 0 {
-		task.Log().Warn("Kafka offsets are committed when a checkpoint completes, and checkpointing is off", "group", group)
+		task.Log().Warn("Kafka offsets are committed when a checkpoint completes, and checkpointing is off",
+			"group", group)
 	}
 	c := &committer{
 		task: task, client: client, group: group, pending: map[int64]offsets{},

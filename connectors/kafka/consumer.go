@@ -16,8 +16,11 @@ import (
 	"github.com/flink-go/flink-go/graph/operator"
 )
 
-// maxFetchBytes bounds a fetch from one broker. A subtask holds up to three: in the client, queued and being read.
-const maxFetchBytes = 4 << 20
+// Bounds of a fetch from one broker. A subtask holds up to three: in the client, queued and being read.
+const (
+	maxFetchBytes     = 2 << 20
+	maxPartitionBytes = 256 << 10
+)
 
 // consumer is the client of one source subtask. It fetches the subtask's partitions into their queues.
 type consumer struct {
@@ -44,7 +47,10 @@ type consumer struct {
 func newConsumer(task *stream.RuntimeContext, config *SourceConfig, skipTombstones bool) (*consumer, error) {
 	// The client outlives the attempt's context, for the last commit.
 	client, err := config.Cluster.connect(context.WithoutCancel(task.Context()),
-		[]kgo.Opt{kgo.FetchMaxBytes(maxFetchBytes), kgo.FetchMaxWait(500 * time.Millisecond)},
+		[]kgo.Opt{
+			kgo.FetchMaxBytes(maxFetchBytes), kgo.FetchMaxPartitionBytes(maxPartitionBytes),
+			kgo.FetchMaxWait(500 * time.Millisecond),
+		},
 		kgo.FetchIsolationLevel(config.isolation().level()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.KeepControlRecords(), // the position must pass a transaction marker at the end of a partition
 		kgo.WithPools(new(recordPool)))
@@ -73,7 +79,12 @@ func newConsumer(task *stream.RuntimeContext, config *SourceConfig, skipTombston
 func (c *consumer) open(split stream.Split) (*partition, error) {
 	var data splitData
 	if err := json.Unmarshal(split.Data, &data); err != nil || data.Topic == "" {
-		return nil, stream.Permanent(errors.New("the restored state is not of a Kafka source: give the source a new UID"))
+		return nil, stream.Permanent(errors.New(
+			"the restored state is not of a Kafka source: give the source a new UID"))
+	}
+	if c.config.bounded() == (data.Stop == unbounded) {
+		return nil, stream.Permanent(errors.New(
+			"the source has gained or lost its Stop since the checkpoint: give it a new UID and start it at Committed"))
 	}
 	start := position{Offset: data.Start}
 	if split.Position != nil {
@@ -81,7 +92,9 @@ func (c *consumer) open(split stream.Split) (*partition, error) {
 			return nil, fmt.Errorf("position of %v: %w", data.Partition, err)
 		}
 	}
-	p := &partition{Partition: data.Partition, consumer: c, stop: data.Stop, position: start, fetched: start, wake: func() {}}
+	p := &partition{
+		Partition: data.Partition, consumer: c, stop: data.Stop, position: start, fetched: start, wake: func() {},
+	}
 	if p.dormant = !c.subscribed(p.Topic); p.dormant {
 		c.task.Log().Warn("the source no longer reads this Kafka topic, and keeps its offset", "partition", p.Partition)
 	} else {

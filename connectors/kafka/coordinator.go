@@ -38,7 +38,8 @@ const (
 )
 
 func isFenced(err error) bool {
-	return isAny(err, kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidTxnState, kerr.InvalidProducerIDMapping)
+	return isAny(err, kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidTxnState,
+		kerr.InvalidProducerIDMapping)
 }
 
 // coordinator makes requests to the brokers' transaction coordinators, and retries them.
@@ -67,20 +68,20 @@ func (c coordinator) bump(ctx context.Context, from identity) (next identity, er
 	return next, err
 }
 
-// list returns the transactional IDs that the client may describe.
-func (c coordinator) list(ctx context.Context) (ids []string, err error) {
+// list returns the states of the transactional IDs that the client may describe.
+func (c coordinator) list(ctx context.Context) (states map[string]string, err error) {
 	err = persist(ctx, func(ctx context.Context) error {
 		response, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, c.client)
 		if err != nil {
 			return err
 		}
-		ids = nil
+		states = map[string]string{}
 		for _, t := range response.TransactionStates {
-			ids = append(ids, t.TransactionalID)
+			states[t.TransactionalID] = t.TransactionState
 		}
 		return kerr.ErrorForCode(response.ErrorCode)
 	})
-	return ids, err
+	return states, err
 }
 
 // describe returns the holder and the state of an ID. The state is empty if the ID is unknown.
@@ -113,7 +114,8 @@ func (c coordinator) isOpen(ctx context.Context, t identity) (bool, error) {
 // end commits or aborts a transaction. It may be repeated until the ID gets a new epoch.
 func (c coordinator) end(ctx context.Context, t identity, commit bool) error {
 	request := kmsg.NewPtrEndTxnRequest()
-	request.TransactionalID, request.ProducerID, request.ProducerEpoch, request.Commit = t.ID, t.Producer, t.Epoch, commit
+	request.TransactionalID, request.ProducerID, request.ProducerEpoch = t.ID, t.Producer, t.Epoch
+	request.Commit = commit
 	return persist(ctx, func(ctx context.Context) error {
 		response, err := request.RequestWith(ctx, c.client)
 		if err != nil {
@@ -145,7 +147,8 @@ func (c coordinator) commit(ctx context.Context, t prepared) error {
 	case isTransient(err):
 		return fmt.Errorf("read the outcome of transaction %s: %w", t.ID, err)
 	default:
-		err = fmt.Errorf("possible %w: transaction %s cannot be committed (%w), and %v does not show that it was (%w); %s",
+		err = fmt.Errorf(
+			"possible %w: transaction %s cannot be committed (%w), and %v does not show that it was (%w); %s",
 			ErrDataLoss, t.ID, refusal, t.Last.Partition, err, remedy)
 	}
 	return stream.Permanent(err)
@@ -159,7 +162,8 @@ func (c coordinator) readOutcome(ctx context.Context, t prepared) (committed boo
 	if err != nil {
 		return false, err
 	}
-	if (state == stateCommitting || state == stateAborting) && holder.Producer == t.Producer && holder.Epoch <= t.Epoch+1 {
+	ending := state == stateCommitting || state == stateAborting
+	if ending && holder.Producer == t.Producer && holder.Epoch <= t.Epoch+1 {
 		return false, kerr.ConcurrentTransactions // the marker is being written
 	}
 	if t.Last.Topic == "" {

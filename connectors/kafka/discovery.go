@@ -39,7 +39,13 @@ func (c *SourceConfig) enumerate(ctx *stream.RuntimeContext, found func(...strea
 		return err
 	}
 	defer client.Close()
-	for started := ctx.DiscoveryState() != nil; ; started = true {
+	started := ctx.DiscoveryState() != nil
+	if !started {
+		if err := persistFor(ctx.Context(), firstContact, client.Ping); err != nil {
+			return permanentAtStart(ctx, c.Cluster.explain(err))
+		}
+	}
+	for ; ; started = true {
 		var splits []stream.Split
 		err := persist(ctx.Context(), func(life context.Context) (err error) {
 			splits, err = c.discover(life, client, started)
@@ -92,7 +98,8 @@ func (c *SourceConfig) discover(ctx context.Context, client *kgo.Client, started
 	}
 	var splits []stream.Split
 	for _, p := range partitions {
-		data, err := json.Marshal(splitData{p, lookup(starts, p, logStart), lookup(stops, p, lookup(ends, p, unbounded))})
+		stop := lookup(stops, p, lookup(ends, p, unbounded))
+		data, err := json.Marshal(splitData{p, lookup(starts, p, logStart), stop})
 		if err != nil {
 			return nil, err
 		}

@@ -24,6 +24,8 @@ const (
 	requestTimeout = 5 * time.Second
 	// patience is how long a step is retried before it fails the attempt.
 	patience = 30 * time.Second
+	// firstContact is the patience with brokers that have never answered, whose address may be wrong.
+	firstContact = 10 * time.Second
 	// topicDelay is how long a new topic may take to become known to all brokers.
 	topicDelay = 3 * time.Second
 )
@@ -67,6 +69,10 @@ func permanentAtStart(ctx *stream.RuntimeContext, err error) error {
 
 // persist calls step until it succeeds, fails for good, or patience runs out.
 func persist(ctx context.Context, step func(context.Context) error) error {
+	return persistFor(ctx, patience, step)
+}
+
+func persistFor(ctx context.Context, patience time.Duration, step func(context.Context) error) error {
 	start := time.Now()
 	for tries := 0; ; tries++ {
 		err := step(ctx)

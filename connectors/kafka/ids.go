@@ -1,12 +1,14 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"regexp"
 	"strconv"
 	"sync"
+	"time"
 )
 
 // idPool manages the transactional IDs of one subtask: <prefix>-<subtask>-<slot>, with the lowest free slot.
@@ -14,8 +16,11 @@ import (
 // An ID is free once no completed checkpoint that the job could restore has its transaction. Until then the coordinator
 // remembers the outcome, and a repeated commit succeeds.
 //
-// <prefix>-<subtask>-lease never has a transaction. Each attempt bumps its epoch, and renews it before it takes an ID.
-// So a zombie learns that it is one before it can fence its successor.
+// A zombie must never abort a transaction that a checkpoint covers, even if it starts after its successor. So each
+// attempt takes the epoch of <prefix>-<subtask>-lease, which never has a transaction, and follows three rules:
+//   - It renews the lease before it claims an ID, and before a checkpoint may cover its transaction.
+//   - It leaves alone the IDs that were open when it took the lease.
+//   - It aborts those only after one of its checkpoints has completed, which proves that they are of predecessors.
 type idPool struct {
 	coordinator coordinator
 	prefix      string
@@ -23,7 +28,13 @@ type idPool struct {
 	// restored are the transactions of all subtasks in the checkpoint. Any subtask may commit them at any time, so this
 	// attempt never uses their IDs.
 	restored map[string]identity
-	lease    identity // used by one goroutine at a time
+
+	// Owned by the task:
+	inherited     map[string]bool // IDs of other attempts that are yet to be fenced; true: it was open
+	firstSnapshot int64
+
+	leasing sync.Mutex
+	lease   identity
 
 	mu   sync.Mutex
 	used map[string]*idUse
@@ -37,31 +48,42 @@ type idUse struct {
 
 func newIDPool(c coordinator, prefix string, subtask int, restored map[string]identity) *idPool {
 	lease := unclaimed(fmt.Sprintf("%s-%d-lease", prefix, subtask))
-	return &idPool{coordinator: c, prefix: prefix, subtask: subtask, restored: restored, lease: lease, used: map[string]*idUse{}}
+	return &idPool{
+		coordinator: c, prefix: prefix, subtask: subtask, restored: restored, lease: lease, used: map[string]*idUse{},
+	}
 }
 
-// takeOver fences earlier attempts and aborts their transactions, except restored ones. It also does so for a share of
-// the subtasks that a lower parallelism has removed.
-func (p *idPool) takeOver(ctx context.Context, parallelism int) (err error) {
-	if p.lease, err = p.coordinator.bump(ctx, p.lease); err != nil {
+// takeOver takes the lease and finds the IDs of other attempts. The subtasks share those that a lower parallelism has
+// left without an owner.
+func (p *idPool) takeOver(ctx context.Context, parallelism int) error {
+	if err := p.renewLease(ctx); err != nil {
 		return err
 	}
-	all, err := p.coordinator.list(ctx)
+	states, err := p.coordinator.list(ctx)
 	if err != nil {
 		return fmt.Errorf("list transactions, which needs Kafka 3.0 or later: %w", err)
 	}
 	ours := regexp.MustCompile("^" + regexp.QuoteMeta(p.prefix) + `-(\d{1,9})-(\d+|lease)$`)
-	for _, id := range all {
+	p.inherited = map[string]bool{}
+	for id, state := range states {
 		match := ours.FindStringSubmatch(id)
 		if match == nil || id == p.lease.ID {
 			continue
 		}
-		if subtask, _ := strconv.Atoi(match[1]); subtask%parallelism != p.subtask {
-			continue
+		if subtask, _ := strconv.Atoi(match[1]); subtask%parallelism == p.subtask {
+			p.inherited[id] = state == stateOpen
 		}
+	}
+	return nil
+}
+
+// fenceInherited fences the producers of other attempts and aborts their transactions, except restored ones.
+func (p *idPool) fenceInherited(ctx context.Context) error {
+	for id := range p.inherited {
 		if err := p.fence(ctx, id); err != nil {
 			return fmt.Errorf("abort lingering transaction %s: %w", id, err)
 		}
+		delete(p.inherited, id)
 	}
 	return nil
 }
@@ -74,14 +96,34 @@ func (p *idPool) fence(ctx context.Context, id string) error {
 			return err
 		}
 	}
-	_, err := p.coordinator.bump(ctx, unclaimed(id))
-	return err
+	return p.underLease(ctx, func(ctx context.Context) error {
+		_, err := p.coordinator.bump(ctx, unclaimed(id))
+		return err
+	})
+}
+
+// underLease retries claim, each time right after a renewal of the lease. The deadline keeps a process that was paused
+// in between from acting on a lease that it has lost.
+func (p *idPool) underLease(ctx context.Context, claim func(context.Context) error) error {
+	window := 2 * time.Second
+	return persist(ctx, func(ctx context.Context) error {
+		window += time.Second // for slow brokers
+		ctx, cancel := context.WithTimeout(ctx, window)
+		defer cancel()
+		if err := p.renewLease(ctx); err != nil {
+			return err
+		}
+		return claim(ctx)
+	})
 }
 
 func (p *idPool) renewLease(ctx context.Context) error {
+	p.leasing.Lock()
+	defer p.leasing.Unlock()
 	renewed, err := p.coordinator.bump(ctx, p.lease)
 	if isFenced(err) {
-		return fmt.Errorf("another sink or attempt uses the TransactionalIDPrefix %q, which must be unique: %w", p.prefix, err)
+		return fmt.Errorf("another sink or attempt uses the TransactionalIDPrefix %q, which must be unique: %w",
+			p.prefix, err)
 	}
 	if err == nil {
 		p.lease = renewed
@@ -89,12 +131,14 @@ func (p *idPool) renewLease(ctx context.Context) error {
 	return err
 }
 
+// take returns a free ID. The caller claims it, which fences its previous holder.
 func (p *idPool) take() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for slot := 0; ; slot++ {
 		id := fmt.Sprintf("%s-%d-%d", p.prefix, p.subtask, slot)
-		if _, restored := p.restored[id]; !restored && p.used[id] == nil {
+		if _, restored := p.restored[id]; !restored && !p.inherited[id] && p.used[id] == nil {
+			delete(p.inherited, id)
 			p.used[id] = new(idUse)
 			return id
 		}
@@ -110,6 +154,7 @@ func (p *idPool) committed(id string) {
 // snapshot notes a checkpoint. The first one after a commit may still have the transaction, because the runtime learns
 // of the commit a moment later than the pool.
 func (p *idPool) snapshot(checkpoint int64) {
+	p.firstSnapshot = cmp.Or(p.firstSnapshot, checkpoint)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, use := range p.used {
@@ -122,8 +167,12 @@ func (p *idPool) snapshot(checkpoint int64) {
 	}
 }
 
-func (p *idPool) completed(checkpoint int64) {
+func (p *idPool) completed(ctx context.Context, checkpoint int64) error {
+	if p.firstSnapshot == 0 || checkpoint < p.firstSnapshot {
+		return nil
+	}
 	p.mu.Lock()
-	defer p.mu.Unlock()
 	maps.DeleteFunc(p.used, func(_ string, use *idUse) bool { return use.freedBy != 0 && use.freedBy <= checkpoint })
+	p.mu.Unlock()
+	return p.fenceInherited(ctx)
 }

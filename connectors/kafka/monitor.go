@@ -212,7 +212,8 @@ func (c *consumer) seek(p *partition, start position, end int64) (ready bool, er
 	case at < start.Offset:
 		missing := min(start.Offset, p.stop) - at
 		err = c.lose(p, start, missing, fmt.Errorf(
-			"%v: offsets %d to %d were deleted before they were read, probably by retention", p.Partition, at, at+missing-1))
+			"%v: offsets %d to %d were deleted before they were read, probably by retention",
+			p.Partition, at, at+missing-1))
 	case at > end:
 		err = c.lose(p, position{end, start.TopicID}, 0, fmt.Errorf(
 			"%v ends at offset %d, so the records up to offset %d do not exist", p.Partition, end, at))

@@ -14,12 +14,13 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats"
+	"github.com/flink-go/flink-go/internal/retry"
 )
 
 const (
 	// Write blocks while this much is unacknowledged.
-	maxBufferedBytes   = 4 << 20
-	maxBufferedRecords = 20_000
+	maxBufferedBytes   = 2 << 20
+	maxBufferedRecords = 10_000
 	// deliveryTimeout is the default of delivery.timeout.ms in the Java client.
 	deliveryTimeout = 2 * time.Minute
 	// recordOverhead bounds the bytes of a batch of one record besides its key, value and headers.
@@ -33,11 +34,14 @@ type producer struct {
 	config   *SinkConfig
 	maxBytes int
 
-	// ctx ends with the attempt or with the first failure. A failure lasts, so that no checkpoint covers a record that was
-	// not written, even if an error policy has skipped it.
+	// ctx ends with the attempt or with the first failure. A failure lasts, so that no checkpoint covers a record that
+	// was not written, even if an error policy has skipped it.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	failed atomic.Bool
+
+	progress atomic.Bool // a record was acknowledged since watchDelivery last looked
+	watching sync.WaitGroup
 
 	shared       *kgo.Client   // for requests, and for the records of an at-least-once sink
 	client       *kgo.Client   // takes the records; nil: no transaction has begun
@@ -57,11 +61,12 @@ func newProducer(task *stream.RuntimeContext, config *SinkConfig) (_ *producer, 
 	if p.shared, err = p.connect(context.WithoutCancel(task.Context())); err != nil {
 		return nil, err
 	}
-	err = persist(p.ctx, p.checkTopic)
+	err = persistFor(p.ctx, firstContact, p.checkTopic)
 	if err == nil && config.ExactlyOnce {
 		p.transactions, err = openTransactions(p)
 	} else {
 		p.client = p.shared
+		p.watching.Go(p.watchDelivery)
 	}
 	if err != nil {
 		return nil, errors.Join(err, p.Close())
@@ -69,10 +74,23 @@ func newProducer(task *stream.RuntimeContext, config *SinkConfig) (_ *producer, 
 	return p, nil
 }
 
+// watchDelivery fails an at-least-once sink whose brokers do not answer. The client's own timeout counts from a
+// record's timestamp, so it would refuse old event times.
+func (p *producer) watchDelivery() {
+	const interval = 10 * time.Second
+	for stalled := time.Duration(0); retry.Sleep(p.ctx, interval) == nil; stalled += interval {
+		if p.progress.Swap(false) || p.shared.BufferedProduceRecords() == 0 {
+			stalled = 0
+		} else if stalled >= deliveryTimeout {
+			p.fail(fmt.Errorf("no record was acknowledged for %v: check the brokers and min.insync.replicas", stalled))
+		}
+	}
+}
+
 func (p *producer) connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
 	defaults := []kgo.Opt{
 		kgo.MaxBufferedBytes(max(maxBufferedBytes, 2*p.maxBytes)), kgo.MaxBufferedRecords(maxBufferedRecords),
-		kgo.ProducerBatchCompression(compressions[p.config.Compression]), kgo.RecordDeliveryTimeout(deliveryTimeout),
+		kgo.ProducerBatchCompression(compressions[p.config.Compression]),
 		kgo.UnknownTopicRetries(20), // a broker that is starting may not know the topic yet
 	}
 	return p.config.Cluster.connect(ctx, defaults, append(more,
@@ -151,6 +169,9 @@ func (p *producer) send(r *kgo.Record, eventTime int64, encodeErr error) error {
 func (p *producer) acknowledged(r *kgo.Record, err error) {
 	switch {
 	case err == nil:
+		if !p.progress.Load() {
+			p.progress.Store(true)
+		}
 		if r.Offset >= 0 {
 			p.written = witness{Partition{r.Topic, r.Partition}, r.Offset}
 		}
@@ -187,10 +208,15 @@ func (p *producer) SnapshotState(ctx *stream.SnapshotContext) error {
 
 // NotifyCheckpointComplete implements stream.CheckpointListener.
 func (p *producer) NotifyCheckpointComplete(checkpoint int64) error {
-	if p.transactions != nil {
-		p.transactions.ids.completed(checkpoint)
+	if p.transactions == nil {
+		return nil
 	}
-	return nil
+	return p.config.Cluster.explain(p.transactions.ids.completed(p.ctx, checkpoint))
+}
+
+// Unfinished implements stream.PatientWriter: lingering transactions are aborted when a checkpoint completes.
+func (p *producer) Unfinished() bool {
+	return p.transactions != nil && len(p.transactions.ids.inherited) > 0
 }
 
 // Finish implements stream.Finisher.
@@ -208,6 +234,7 @@ func (p *producer) BorrowsRecords() bool { return true }
 // Close implements stream.Writer.
 func (p *producer) Close() error {
 	p.cancel(nil)
+	p.watching.Wait()
 	if p.transactions != nil {
 		p.transactions.close()
 	}

@@ -40,8 +40,8 @@ func byTopic(partitions []Partition) map[string][]int32 {
 
 func protocolVersions() *kversion.Versions {
 	versions := kversion.Stable()
-	// The first transaction protocol, which all brokers support. In the second (KIP-890) a commit changes the epoch, and at
-	// its overflow the producer ID, so the identity in a checkpoint goes stale.
+	// The first transaction protocol, which all brokers support. In the second (KIP-890) a commit changes the epoch,
+	// and at its overflow the producer ID, so the identity in a checkpoint goes stale.
 	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
 	// Later versions name topics by ID.
@@ -51,7 +51,9 @@ func protocolVersions() *kversion.Versions {
 }
 
 // describeTopics returns the metadata of the named topics, or of all if names is nil. topicError checks an entry.
-func describeTopics(ctx context.Context, c *kgo.Client, names []string) (map[string]*kmsg.MetadataResponseTopic, error) {
+func describeTopics(
+	ctx context.Context, c *kgo.Client, names []string,
+) (map[string]*kmsg.MetadataResponseTopic, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
@@ -174,7 +176,8 @@ func fetchOnce(
 	options := kgo.ProcessFetchPartitionOpts{
 		KeepControlRecords: true, Offset: offset, IsolationLevel: level.level(), Topic: p.Topic, Partition: p.Number,
 	}
-	fetched, next = kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	raw := &response.Topics[0].Partitions[0]
+	fetched, next = kgo.ProcessFetchPartition(options, raw, kgo.DefaultDecompressor(), nil)
 	return fetched, next, fetched.Err
 }
 

@@ -26,14 +26,14 @@ type SinkConfig struct {
 
 	// ExactlyOnce writes in transactions that commit with checkpoints. By default the sink writes at least once.
 	ExactlyOnce bool
-	// TransactionalIDPrefix is required for ExactlyOnce. It must be unique among all sinks that write to the cluster, and
-	// stay the same when the job is restored.
+	// TransactionalIDPrefix is required for ExactlyOnce. It must be unique among all sinks that write to the cluster,
+	// and stay the same when the job is restored.
 	TransactionalIDPrefix string
-	// TransactionTimeout must cover a checkpoint interval, the checkpoint and the longest downtime of the job; 15 minutes
-	// by default. It must not exceed the brokers' transaction.max.timeout.ms.
+	// TransactionTimeout must cover a checkpoint interval, the checkpoint and the longest downtime of the job; 15
+	// minutes by default. It must not exceed the brokers' transaction.max.timeout.ms.
 	TransactionTimeout time.Duration
-	// IgnoreLostTransactions lets a job start although a restored transaction was aborted, or its outcome is unknown. The
-	// loss is logged and counted in the metric numTransactionsLost. By default the job fails with ErrDataLoss.
+	// IgnoreLostTransactions lets a job start although a restored transaction was aborted, or its outcome is unknown.
+	// The loss is logged and counted in the metric numTransactionsLost. By default the job fails with ErrDataLoss.
 	IgnoreLostTransactions bool
 }
 
@@ -87,8 +87,11 @@ func Write[T any](config SinkConfig, format formats.Format[T]) stream.Sink[T] {
 }
 
 // WriteMessages is like Write for whole records. A key selects the same partition as in Kafka's Java client.
-func WriteMessages[K, V any](config SinkConfig, key formats.Format[K], value formats.Format[V]) stream.Sink[Message[K, V]] {
-	return newSink(&config, config.faults(false), key == nil || value == nil, func(ctx context.Context) encoder[Message[K, V]] {
+func WriteMessages[K, V any](
+	config SinkConfig, key formats.Format[K], value formats.Format[V],
+) stream.Sink[Message[K, V]] {
+	noFormat := key == nil || value == nil
+	return newSink(&config, config.faults(false), noFormat, func(ctx context.Context) encoder[Message[K, V]] {
 		keys := &perTopic[formats.Encoder[K]]{create: key.NewEncoder, key: true}
 		values := &perTopic[formats.Encoder[V]]{create: value.NewEncoder}
 		topics := &topicChooser{fixed: config.Topic}

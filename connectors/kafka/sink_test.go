@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/connectors/collection"
 	"github.com/flink-go/flink-go/connectors/connectortest"
 	harness "github.com/flink-go/flink-go/connectors/internal/connectortest"
 	"github.com/flink-go/flink-go/formats"
@@ -22,15 +24,28 @@ import (
 )
 
 func (b *broker) exactlyOnce(partitions int32) SinkConfig {
-	return SinkConfig{Cluster: b.Cluster, Topic: b.topic(partitions), ExactlyOnce: true, TransactionalIDPrefix: rand.Text()}
+	return SinkConfig{
+		Cluster: b.Cluster, Topic: b.topic(partitions), ExactlyOnce: true, TransactionalIDPrefix: rand.Text(),
+	}
 }
 
 func (b *broker) coordinator() coordinator { return coordinator{b.client, time.Minute} }
 
 func (b *broker) awaitValues(topic string, want ...string) {
 	b.t.Helper()
-	eventually(b.t, fmt.Sprint(len(want), " committed records"), func() bool { return len(b.values(topic)) >= len(want) })
+	eventually(b.t, fmt.Sprint(len(want), " committed records"), func() bool {
+		return len(b.values(topic)) >= len(want)
+	})
 	wantSame(b.t, b.values(topic), want)
+}
+
+// awaitSpare waits until a subtask has claimed the ID for its next transaction, which it does in the background.
+func (b *broker) awaitSpare(config SinkConfig, subtask, slot int) {
+	id := fmt.Sprintf("%s-%d-%d", config.TransactionalIDPrefix, subtask, slot)
+	eventually(b.t, id, func() bool {
+		holder, state, err := b.coordinator().describe(b.t.Context(), id)
+		return err == nil && state != "" && holder.Epoch >= 0
+	})
 }
 
 // attempt is one sink subtask. Unless the test closes it, it lives on as a zombie.
@@ -124,6 +139,23 @@ func TestRecordsKeepTheirOrderAndBytes(t *testing.T) {
 	}
 }
 
+func TestOldEventTimeBecomesTheTimestamp(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	config, yesterday := b.exactlyOnce(1), time.Now().Add(-24*time.Hour).UnixMilli()
+	must(t, start(t, 1, func(env *stream.Env) *stream.Stream[string] {
+		timed := stream.EventTime(stream.From(env, collection.Of("a")), stream.TimestampsMillis(func(*string) int64 {
+			return yesterday
+		}))
+		stream.To(timed, Write(config, formats.Text()))
+		return timed
+	}).wait())
+	b.awaitValues(config.Topic, "a")
+	if got := b.records(config.Topic)[0].Timestamp.UnixMilli(); got != yesterday {
+		t.Errorf("timestamp %d, want %d", got, yesterday)
+	}
+}
+
 func TestTransactionalIDsAreBounded(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
@@ -140,7 +172,7 @@ func TestTransactionalIDsAreBounded(t *testing.T) {
 	b.awaitValues(config.Topic, want...)
 	ids, err := b.coordinator().list(t.Context())
 	must(t, err)
-	ids = slices.DeleteFunc(ids, func(id string) bool { return !strings.HasPrefix(id, config.TransactionalIDPrefix) })
+	maps.DeleteFunc(ids, func(id, _ string) bool { return !strings.HasPrefix(id, config.TransactionalIDPrefix) })
 	if len(ids) > 7 {
 		t.Errorf("30 transactions used the IDs %q", ids)
 	}
@@ -184,6 +216,7 @@ func TestScalingDownAbortsLingeringTransactionsAndFencesZombies(t *testing.T) {
 		a := open(t, config, harness.Place{Subtask: i, Parallelism: 3})
 		zombies, checkpoint = append(zombies, a), append(checkpoint, a.prepare(1, value))
 		a.prepare(2, "lingering")
+		b.awaitSpare(config, i, 2)
 	}
 	neighbor := config
 	neighbor.TransactionalIDPrefix += "-1" // its IDs begin like ours
@@ -191,16 +224,35 @@ func TestScalingDownAbortsLingeringTransactionsAndFencesZombies(t *testing.T) {
 	other.prepare(1, "neighbor")
 
 	successor := open(t, config, harness.Place{}, checkpoint...)
-	successor.prepare(3, "new")
+	successor.commit(3, "new")
+	successor.prepare(4, "newer")
 	for _, zombie := range zombies {
 		if zombie.failure(3, "zombie") == nil {
 			t.Error("a zombie has committed")
 		}
 		zombie.close()
 	}
-	must(t, successor.Completed(3))
+	must(t, successor.Completed(4))
 	must(t, other.Completed(1))
-	b.awaitValues(config.Topic, append(texts("covered ", 3), "new", "neighbor")...)
+	b.awaitValues(config.Topic, append(texts("covered ", 3), "new", "newer", "neighbor")...)
+}
+
+// A TaskManager that was paused may start an old attempt while the current one has a checkpoint to commit.
+func TestZombieThatStartsLateAbortsNothing(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	config := b.exactlyOnce(1)
+	current := open(t, config, harness.Place{})
+	checkpoint := current.prepare(1, "covered")
+	b.awaitSpare(config, 0, 1)
+	zombie := open(t, config, harness.Place{})
+	zombie.prepare(1, "zombie")
+	b.awaitSpare(config, 0, 2)
+	must(t, current.Completed(1))
+	wantError(t, current.failure(2, "later"), "another sink or attempt")
+	current.close()
+	open(t, config, harness.Place{}, checkpoint).commit(2, "later")
+	b.awaitValues(config.Topic, "covered", "later")
 }
 
 func TestExpiredTransactionIsDataLoss(t *testing.T) {
@@ -247,6 +299,8 @@ func TestTransactionAbortedByAnotherJobIsDataLoss(t *testing.T) {
 	a.close()
 	a = open(t, config, harness.Place{})
 	a.commit(1, "other job")
+	a.commit(2, "other job")
+	a.commit(3, "other job")
 	a.close()
 	wantError(t, awaitFailure(open(t, config, harness.Place{}, checkpoint)), "data loss", "was aborted")
 }

@@ -35,8 +35,8 @@ type SourceConfig struct {
 
 	// ReadUncommitted also reads the records of open and aborted transactions.
 	ReadUncommitted bool
-	// SkipLostRecords continues when records were deleted before they were read, and reports them in the log, the metrics
-	// and the job's result. By default the job fails with ErrDataLoss.
+	// SkipLostRecords continues when records were deleted before they were read, and reports them in the log, the
+	// metrics and the job's result. By default the job fails with ErrDataLoss.
 	SkipLostRecords bool
 }
 
@@ -96,7 +96,9 @@ func Read[T any](config SourceConfig, format formats.Format[T]) stream.Source[T]
 }
 
 // ReadMessages is like Read for whole records, including tombstones.
-func ReadMessages[K, V any](config SourceConfig, key formats.Format[K], value formats.Format[V]) stream.Source[Message[K, V]] {
+func ReadMessages[K, V any](
+	config SourceConfig, key formats.Format[K], value formats.Format[V],
+) stream.Source[Message[K, V]] {
 	return newSource(&config, key == nil || value == nil, false, func(ctx context.Context) decoder[Message[K, V]] {
 		keys := &perTopic[formats.Decoder[K]]{create: key.NewDecoder, key: true}
 		values := &perTopic[formats.Decoder[V]]{create: value.NewDecoder}

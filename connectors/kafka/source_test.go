@@ -81,7 +81,8 @@ func TestNewPartitionsAndTopicsAreReadFromTheirStart(t *testing.T) {
 	b.produce(topic, 0, "before the job")
 	b.produce(b.create(prefix+"-1x", 1), 0, "matches only in part")
 	r := follow(t, 2, SourceConfig{
-		Cluster: b.Cluster, Pattern: prefix + `-\d`, Group: group, Start: Latest(), DiscoveryInterval: 100 * time.Millisecond,
+		Cluster: b.Cluster, Pattern: prefix + `-\d`, Group: group, Start: Latest(),
+		DiscoveryInterval: 100 * time.Millisecond,
 	})
 	committed := func(offset int64) func() bool {
 		return func() bool {
@@ -129,7 +130,8 @@ func TestIsolation(t *testing.T) {
 	wantSame(t, got, []string{"committed", "aborted", "open"})
 }
 
-// The last readable offsets are of an aborted transaction whose marker comes after an open one. No record reaches the end.
+// The last readable offsets are of an aborted transaction whose marker comes after an open one. No record reaches the
+// end.
 func TestBoundedReadEndsInAGap(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t)
@@ -162,7 +164,8 @@ func TestMessagesKeepKeysHeadersAndTombstones(t *testing.T) {
 	for i := range want {
 		want[i].Topic, want[i].Offset, want[i].Time = topic, int64(i), now.Add(time.Duration(i)*time.Second)
 	}
-	must(t, writeAll(t, WriteMessages(SinkConfig{Cluster: b.Cluster, Compression: "zstd"}, formats.Text(), formats.Text()), want...))
+	must(t, writeAll(t, WriteMessages(SinkConfig{Cluster: b.Cluster, Compression: "zstd"}, formats.Text(),
+		formats.Text()), want...))
 	got, err := readAll(t, ReadMessages(b.source(topic), formats.Text(), formats.Text()))
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v\nwant %+v", got, err, want)
@@ -270,7 +273,8 @@ func TestOutageIsNotIdleness(t *testing.T) {
 	down := kfake.Fault{Topic: topic, Partitions: []int32{1}, Err: kerr.KafkaStorageError, Count: -1}
 	down.Keys = []kmsg.Key{kmsg.Fetch}
 	outage := fake.Fault(down)
-	samples := fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: topic, Partitions: []int32{2}, Observe: true, Count: -1})
+	samples := fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: topic, Partitions: []int32{2},
+		Observe: true, Count: -1})
 	r := start(t, 1, func(env *stream.Env) *stream.Stream[string] {
 		source := stream.From(env, Read(SourceConfig{Cluster: b.Cluster, Topics: []string{topic}}, formats.Text()))
 		return stream.EventTime(source, stream.SourceTime[string]().Idle(100*time.Millisecond))

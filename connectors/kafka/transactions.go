@@ -17,8 +17,8 @@ import (
 
 const (
 	fencedCauses = "the transaction has expired, or another sink or attempt uses the same TransactionalIDPrefix"
-	// abortTimeout is how long a subtask that ends tries to abort its open transaction.
-	abortTimeout = 2 * time.Second
+	// closeTimeout is how long a subtask that ends waits for a claim in progress, and for the abort of its transaction.
+	closeTimeout = 2 * time.Second
 )
 
 // prepared is the stream.Transaction.Data of a Kafka transaction. Checkpoints store it.
@@ -45,6 +45,9 @@ type transactions struct {
 	open    *transaction      // nil: nothing was written since Prepare
 	spare   chan *transaction // the next one, which is set up in the background
 	running sync.WaitGroup
+	// claims outlives the attempt briefly: a claim that was abandoned in flight could fence the next attempt.
+	claims    context.Context
+	endClaims context.CancelFunc
 
 	mu      sync.Mutex
 	pending map[identity]*transaction // prepared and not committed
@@ -71,10 +74,14 @@ func openTransactions(p *producer) (*transactions, error) {
 		coordinator: coordinator{p.shared, cmp.Or(p.config.TransactionTimeout, defaultTransactionTimeout)},
 	}
 	x.ids = newIDPool(x.coordinator, p.config.TransactionalIDPrefix, p.task.SubtaskIndex(), restored)
-	if err := x.ids.takeOver(p.ctx, p.task.Parallelism()); err != nil {
+	if err = x.ids.takeOver(p.ctx, p.task.Parallelism()); err == nil && !p.task.Checkpointing() {
+		err = x.ids.fenceInherited(p.ctx)
+	}
+	if err != nil {
 		return nil, err
 	}
 	p.task.Gauge("numTransactionsLost", func() float64 { return float64(x.lost.Load()) })
+	x.claims, x.endClaims = context.WithCancel(context.WithoutCancel(p.ctx))
 	x.setUpSpare()
 	return x, nil
 }
@@ -92,13 +99,11 @@ func (x *transactions) setUpSpare() {
 	p, t := x.producer, &transaction{identity: identity{ID: x.ids.take()}}
 	x.running.Go(func() {
 		defer func() { x.spare <- t }()
-		if t.err = x.ids.renewLease(p.ctx); t.err != nil {
+		t.client, t.err = p.connect(x.claims, kgo.TransactionalID(t.ID), kgo.TransactionTimeout(x.coordinator.timeout))
+		if t.err != nil {
 			return
 		}
-		if t.client, t.err = p.connect(p.ctx, kgo.TransactionalID(t.ID), kgo.TransactionTimeout(x.coordinator.timeout)); t.err != nil {
-			return
-		}
-		t.err = persist(p.ctx, func(ctx context.Context) (err error) {
+		t.err = x.ids.underLease(x.claims, func(ctx context.Context) (err error) {
 			if t.Producer, t.Epoch, err = t.client.ProducerID(ctx); err != nil {
 				return err
 			}
@@ -113,12 +118,17 @@ func (x *transactions) begin() error {
 	if p.ctx.Err() != nil {
 		return context.Cause(p.ctx)
 	}
-	t := <-x.spare
+	var t *transaction
+	select {
+	case t = <-x.spare:
+	case <-p.ctx.Done():
+		return context.Cause(p.ctx)
+	}
 	if x.open = t; t.err != nil {
 		return fmt.Errorf("begin transaction %s: %w", t.ID, t.err)
 	}
-	// If the job restarts before the broker aborts the transaction, nothing is lost: either the checkpoint is complete and
-	// the transaction is committed in time, or the records are written again.
+	// If the job restarts before the broker aborts the transaction, nothing is lost: either the checkpoint is complete
+	// and the transaction is committed in time, or the records are written again.
 	limit := x.coordinator.timeout * 4 / 5
 	t.expiry = time.AfterFunc(limit, func() {
 		p.fail(fmt.Errorf("transaction %s is not committed after %v and would expire: "+
@@ -159,6 +169,9 @@ func (x *transactions) checkOpen(ctx context.Context, t *transaction) error {
 	if err == nil && !open {
 		err = fmt.Errorf("transaction %s is no longer open: %s", t.ID, fencedCauses)
 	}
+	if err == nil {
+		err = x.ids.renewLease(ctx)
+	}
 	return x.producer.config.Cluster.explain(err)
 }
 
@@ -192,6 +205,8 @@ func (x *transactions) Commit(ctx context.Context, stored stream.Transaction) er
 // close aborts the open transaction, which would block read_committed consumers until it expires. Prepared ones stay,
 // because their checkpoint may be complete.
 func (x *transactions) close() {
+	defer x.endClaims()
+	defer time.AfterFunc(closeTimeout, x.endClaims).Stop()
 	x.running.Wait()
 	for _, t := range x.pending {
 		t.expiry.Stop()
@@ -209,7 +224,7 @@ func (x *transactions) close() {
 		return
 	}
 	t.expiry.Stop()
-	ctx, cancel := context.WithTimeout(context.Background(), abortTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := x.coordinator.end(ctx, t.identity, false); err != nil {
 		x.producer.task.Log().Debug("the open Kafka transaction is left to the next attempt", "id", t.ID, "error", err)

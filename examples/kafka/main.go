@@ -2,8 +2,8 @@
 //
 //	go run ./examples/kafka -brokers localhost:9092 -in orders -out totals
 //
-// Both topics must exist. An order is JSON such as {"customer":"ada","cents":1250}, and its Kafka timestamp is its event
-// time. With -bounded the job ends at the current end of the input, so all totals appear at once.
+// Both topics must exist. An order is JSON such as {"customer":"ada","cents":1250}, and its Kafka timestamp is its
+// event time. With -bounded the job ends at the current end of the input, so all totals appear at once.
 package main
 
 import (

@@ -130,7 +130,8 @@ func TestAlignmentPausesReaders(t *testing.T) {
 	s := start(t, chain(t, c.source(), nil, byTime.Align("group", 100*time.Millisecond)), 0, 1, nil)
 	s.assignLast(2)
 	for _, least := range []int64{9, 550} {
-		s.tell(&pb.SourceEvent{Event: &pb.SourceEvent_GroupWatermark{GroupWatermark: &pb.GroupWatermark{Watermark: least}}})
+		group := &pb.GroupWatermark{Watermark: least}
+		s.tell(&pb.SourceEvent{Event: &pb.SourceEvent_GroupWatermark{GroupWatermark: group}})
 		s.drain(10)
 		s.drain(10)
 	}

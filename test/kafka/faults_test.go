@@ -81,7 +81,7 @@ func TestExactlyOnceThroughFaults(t *testing.T) {
 			order = p.random.Perm(len(faults))
 		}
 		fault := faults[order[i%len(faults)]]
-		p.must(retry.Sleep(t.Context(), time.Duration(p.random.IntN(400))*time.Millisecond)) // any phase of a checkpoint
+		p.must(retry.Sleep(t.Context(), time.Duration(p.random.IntN(400))*time.Millisecond)) // any checkpoint phase
 		t.Logf("%s fault %d: %s", time.Now().Format(time.TimeOnly), i+1, fault.name)
 		fault.inject(p)
 		if p.random.IntN(3) > 0 { // otherwise the next fault hits the recovery
@@ -91,6 +91,7 @@ func TestExactlyOnceThroughFaults(t *testing.T) {
 	produced := stopInput()
 	p.must(p.cluster.Settle(p.job))
 	p.await("a lag of zero in Kafka's tool", func(context.Context) bool { return p.committed() == produced })
+	p.await("a lag of zero in the metrics", p.caughtUp)
 	p.await("a stop with a savepoint", func(ctx context.Context) bool {
 		_, err := p.cluster.FlinkGo(ctx, "stop", p.job)
 		return err == nil
@@ -121,7 +122,9 @@ func (p *proof) start() {
 	address := p.broker.Need(p.T)
 	bin, err := filepath.Abs("../../.cache/kafka")
 	p.must(err)
-	if out, err := exec.Command("go", "build", "-o", bin+"/", "../../cmd/flink-go", "./counter").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-o", bin+"/", "../../cmd/flink-go", "./counter")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
 		p.Fatalf("build: %v\n%s", err, out)
 	}
 	p.client, err = kgo.NewClient(kgo.SeedBrokers(address), kgo.UnknownTopicRetries(-1),
@@ -130,12 +133,14 @@ func (p *proof) start() {
 	p.Cleanup(p.client.Close)
 	p.must(server.CreateTopic(p.Context(), p.client, "in", p.partitions))
 	p.must(server.CreateTopic(p.Context(), p.client, "out", outputPartitions))
-	p.cluster, err = machine.Start(machine.Options{Dir: p.TempDir(), Bin: bin, JobManagers: 3, TaskManagers: taskManagers})
+	p.cluster, err = machine.Start(machine.Options{Dir: p.TempDir(), Bin: bin, JobManagers: 3,
+		TaskManagers: taskManagers})
 	if p.cluster != nil {
 		p.Cleanup(p.closeCluster)
 	}
 	p.must(err)
-	p.job, err = p.cluster.Submit(p.Context(), "-p", strconv.Itoa(p.parallelism), filepath.Join(bin, "counter"), address, "in", "out")
+	p.job, err = p.cluster.Submit(p.Context(), "-p", strconv.Itoa(p.parallelism), filepath.Join(bin, "counter"),
+		address, "in", "out")
 	p.must(err)
 }
 
@@ -159,7 +164,8 @@ func (p *proof) produce() (stop func() int) {
 		for err == nil && retry.Sleep(ctx, 20*time.Millisecond) == nil {
 			var batch []*kgo.Record
 			for range 20 {
-				batch = append(batch, &kgo.Record{Topic: "in", Key: fmt.Append(nil, produced%keys), Value: fmt.Append(nil, produced)})
+				batch = append(batch, &kgo.Record{Topic: "in", Key: fmt.Append(nil, produced%keys),
+					Value: fmt.Append(nil, produced)})
 				produced++
 			}
 			err = p.client.ProduceSync(p.Context(), batch...).FirstErr()
@@ -241,10 +247,23 @@ func (p *proof) committed() (sum int) {
 	return sum
 }
 
-// audit reads the output with Kafka's Java consumer. Each record must be there once, and each key must count up from one.
+// caughtUp tells whether the source reports a lag, and that is zero.
+func (p *proof) caughtUp(ctx context.Context) bool {
+	var job struct{ Vertices []struct{ ID string } }
+	if p.cluster.Get(ctx, "/jobs/"+p.job, &job) != nil {
+		return false
+	}
+	var lag []struct{ Max float64 }
+	path := fmt.Sprintf("/jobs/%s/vertices/%s/subtasks/metrics?get=Kafka_in.pendingRecords", p.job, job.Vertices[0].ID)
+	return p.cluster.Get(ctx, path, &lag) == nil && len(lag) == 1 && lag[0].Max == 0
+}
+
+// audit reads the output with Kafka's Java consumer. Each record must be there once, and each key must count up from
+// one.
 func (p *proof) audit(produced int) {
 	p.must(server.MarkEnds(p.Context(), p.broker.Need(p.T), "out", outputPartitions))
-	out, err := p.broker.Java("", "org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server", p.broker.Need(p.T),
+	out, err := p.broker.Java("", "org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server",
+		p.broker.Need(p.T),
 		"--topic", "out", "--from-beginning", "--isolation-level", "read_committed", "--timeout-ms", "60000",
 		"--max-messages", strconv.Itoa(produced+outputPartitions))
 	p.must(err)
@@ -262,6 +281,7 @@ func (p *proof) audit(produced int) {
 		}
 	}
 	if len(seen) != produced || ends != outputPartitions {
-		p.Fatalf("read %d of %d records, and %d of %d partitions to their end", len(seen), produced, ends, outputPartitions)
+		p.Fatalf("read %d of %d records, and %d of %d partitions to their end", len(seen), produced, ends,
+			outputPartitions)
 	}
 }

@@ -39,8 +39,39 @@ func TestPermanentErrorIsNeitherRetriedNorRestarted(t *testing.T) {
 		open := func(*stream.RuntimeContext) (stream.Writer[int], error) { return w, nil }
 		stream.To(stream.From(env, collection.Of(1)), open)
 	})
-	if err == nil || !strings.Contains(err.Error(), "transaction expired") || w.commits.Load() != 1 || w.checkpoint.Load() == 0 {
+	if err == nil || !strings.Contains(err.Error(), "transaction expired") || w.commits.Load() != 1 ||
+		w.checkpoint.Load() == 0 {
 		t.Errorf("%d commits, checkpoint %d, error %v", w.commits.Load(), w.checkpoint.Load(), err)
+	}
+}
+
+// decliningWriter declines checkpoints until it has heard of an abort.
+type decliningWriter struct {
+	stream.Writer[int]
+	aborted atomic.Int64
+}
+
+func (w *decliningWriter) SnapshotState(*stream.SnapshotContext) error {
+	if w.aborted.Load() == 0 {
+		return errors.New("not yet")
+	}
+	return nil
+}
+
+func (w *decliningWriter) NotifyCheckpointAborted(id int64) error { w.aborted.Store(id); return nil }
+func (w *decliningWriter) Unfinished() bool                       { return w.aborted.Load() == 0 }
+
+func TestWriterHearsOfAbortedCheckpoints(t *testing.T) {
+	w := &decliningWriter{Writer: new(lostWriter)}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	_, err := job.Execute(ctx, "test", func(env *stream.Env) {
+		env.Parallelism(1).Checkpointing(stream.Every(10 * time.Millisecond))
+		open := func(*stream.RuntimeContext) (stream.Writer[int], error) { return w, nil }
+		stream.To(stream.From(env, collection.Of(1)), open)
+	})
+	if err != nil || w.aborted.Load() == 0 {
+		t.Errorf("aborted checkpoint %d, error %v", w.aborted.Load(), err)
 	}
 }
 
@@ -49,7 +80,8 @@ func TestSinkOptionsAreValidatedWithTheGraph(t *testing.T) {
 	info := stream.SinkInfo{Name: "Ledger", Faults: []string{"no table"}}
 	stream.To(stream.From(env, collection.Of(1)), stream.DescribeSink[int](info, nil))
 	_, err := env.StreamGraph()
-	if err == nil || !strings.Contains(err.Error(), `sink "Ledger": no table`) || !strings.Contains(err.Error(), "sink_api_test.go:") {
+	if err == nil || !strings.Contains(err.Error(), `sink "Ledger": no table`) ||
+		!strings.Contains(err.Error(), "sink_api_test.go:") {
 		t.Errorf("got %v", err)
 	}
 }

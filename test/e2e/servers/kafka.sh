@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Kafka: one KRaft broker from Maven Central, on Java 17. It listens on 127.0.0.1 at ${KAFKA_PORT:-19092} in plain text,
-# at the next port as controller, and at the one after that with SASL: PLAIN and SCRAM-SHA-512, alice / alice-secret.
+# at the next port as controller, and at the one after that with SASL: PLAIN and SCRAM-SHA-512 as alice / alice-secret, or an unsigned token.
 # crash kills it and starts it again on its data. java runs a class or source file with Kafka's jars.
 . "$(dirname "$0")/lib.sh"
 VERSION=4.1.2 PORT=${KAFKA_PORT:-19092}
@@ -37,7 +37,8 @@ listeners=PLAINTEXT://127.0.0.1:$PORT,CONTROLLER://127.0.0.1:$((PORT + 1)),SASL_
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT
 controller.listener.names=CONTROLLER
 inter.broker.listener.name=PLAINTEXT
-sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512
+sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512,OAUTHBEARER
+listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="broker";
 listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="alice-secret";
 listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 log.dirs=$TOP/logs

@@ -32,8 +32,12 @@ func main() {
 	job.Main("counter", func(env *stream.Env) {
 		env.Checkpointing(stream.Every(300 * time.Millisecond))
 		cluster, text := kafka.Cluster{Brokers: []string{os.Args[1]}}, formats.Text()
-		source := kafka.SourceConfig{Cluster: cluster, Topics: os.Args[2:3], Group: "counter", DiscoveryInterval: time.Second}
-		sink := kafka.SinkConfig{Cluster: cluster, Topic: os.Args[3], ExactlyOnce: true, TransactionalIDPrefix: "counter"}
+		source := kafka.SourceConfig{
+			Cluster: cluster, Topics: os.Args[2:3], Group: "counter", DiscoveryInterval: time.Second,
+		}
+		sink := kafka.SinkConfig{
+			Cluster: cluster, Topic: os.Args[3], ExactlyOnce: true, TransactionalIDPrefix: "counter",
+		}
 		in := stream.From(env, kafka.ReadMessages(source, text, text)).UID("source")
 		byKey := stream.KeyBy(in, func(m message) string { return m.Key })
 		counted := stream.Process(byKey, &counter{state.NewValue[int64]("count")}).UID("counter")

@@ -77,7 +77,8 @@ func (s *Server) script(input string, args ...string) (string, error) {
 	}
 	var stderr bytes.Buffer
 	cmd := exec.Command("bash", append([]string{path}, args...)...) //nolint:noctx // the script has its own timeouts
-	cmd.Env, cmd.Stdin, cmd.Stderr = append(os.Environ(), "KAFKA_PORT="+strconv.Itoa(s.port)), strings.NewReader(input), &stderr
+	cmd.Env = append(os.Environ(), "KAFKA_PORT="+strconv.Itoa(s.port))
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("kafka.sh %s: %w\n%s", args[0], err, &stderr)
@@ -98,8 +99,8 @@ func findScript() (string, error) {
 
 func address(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
-// freePorts returns the first of three free ports. They are below the ephemeral range, so they stay free while the broker
-// restarts.
+// freePorts returns the first of three free ports. They are below the ephemeral range, so they stay free while the
+// broker restarts.
 func freePorts() (int, error) {
 	for port := 19000 + os.Getpid()%300*3; port < 20000; port += 3 {
 		if isFree(port) && isFree(port+1) && isFree(port+2) {
