@@ -34,10 +34,10 @@ func newCerts(a *app) *cobra.Command {
 	var days int
 	c := &cobra.Command{
 		Use:   "certs [id@host ...]",
-		Short: "Make certificates and a token, so that a cluster may listen to other machines",
-		Long: "Makes an authority and a certificate for each JobManager, one for TaskManagers, and for clients of REST one and a token.\n" +
-			"The JobManagers are those that are named, else those in high-availability.raft.peers and those that have a certificate in the folder, else\n" +
-			"one. Run again with the same --dir it makes new certificates by the same authority; processes that run take them without a restart.",
+		Short: "Create TLS certificates and a REST token for a cluster",
+		Long: "Creates a CA, a token, and certificates for each JobManager, for TaskManagers and for REST clients.\n" +
+			"The JobManagers default to those in high-availability.raft.peers and in the directory, or else one.\n" +
+			"Run it again with the same --dir to renew the certificates; running processes reload them.",
 		Example: "  flink-go certs\n  flink-go certs --dir /etc/flink-go/certs jm1@host1 jm2@host2 jm3@host3",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if days < 1 || days > 3650 {
@@ -57,8 +57,8 @@ func newCerts(a *app) *cobra.Command {
 			return a.makeCerts(dir, time.Duration(days)*24*time.Hour, jobManagers)
 		},
 	}
-	c.Flags().StringVar(&dir, "dir", "certs", "folder to write to")
-	c.Flags().IntVar(&days, "days", 365, "how long certificates are valid")
+	c.Flags().StringVar(&dir, "dir", "certs", "output directory")
+	c.Flags().IntVar(&days, "days", 365, "validity of the certificates")
 	a.tells(c)
 	return c
 }

@@ -11,7 +11,7 @@ func newConfig(a *app) *cobra.Command {
 	var asJSON, changed bool
 	c := &cobra.Command{
 		Use:     "config",
-		Short:   "Print the configuration in force and where each value came from",
+		Short:   "Print the effective configuration and the origin of each value",
 		Example: "  flink-go config --set -D parallelism.default=4",
 		Args:    noArgs,
 		RunE: func(*cobra.Command, []string) error {
@@ -45,6 +45,6 @@ func newConfig(a *app) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	c.Flags().BoolVar(&changed, "set", false, "print what was set only, not defaults")
+	c.Flags().BoolVar(&changed, "set", false, "omit defaults")
 	return c
 }

@@ -17,7 +17,7 @@ import (
 func newRegistry(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "registry",
-		Short: "Look into what the JobManagers agree on, and change who they are",
+		Short: "Inspect the HA registry and manage JobManager membership",
 		Args:  unknownVerb,
 		RunE: func(c *cobra.Command, _ []string) error {
 			_ = c.Usage()
@@ -26,21 +26,21 @@ func newRegistry(a *app) *cobra.Command {
 	}
 	c.AddCommand(
 		newRegistryStatus(a), newRegistryMembers(a), newRegistryList(a),
-		a.registryChange("add <id>@<host:port>", "Let a JobManager join: it must run, and have an empty directory", "add jm4@host4:6124", 1, "added",
+		a.registryChange("add <id>@<host:port>", "Add a running JobManager that has an empty directory", "add jm4@host4:6124", 1, "added",
 			func(ctx context.Context, c *rest.Client, args []string) error {
 				id, address, _ := strings.Cut(args[0], "@")
 				return c.AddRegistryMember(ctx, id, address)
 			}),
-		a.registryChange("remove <id>", "Take a JobManager out of the registry", "remove jm4", 1, "removed",
+		a.registryChange("remove <id>", "Remove a JobManager", "remove jm4", 1, "removed",
 			func(ctx context.Context, c *rest.Client, args []string) error {
 				return c.RemoveRegistryMember(ctx, args[0])
 			}),
-		a.registryChange("replace <id>[@<host:port>]", "Let a JobManager in again that lost its disk, or has another address", "replace jm2\n  flink-go registry replace jm2@host5:6124", 1, "replaced",
+		a.registryChange("replace <id>[@<host:port>]", "Readmit a JobManager that lost its disk or changed its address", "replace jm2\n  flink-go registry replace jm2@host5:6124", 1, "replaced",
 			func(ctx context.Context, c *rest.Client, args []string) error {
 				id, address, _ := strings.Cut(args[0], "@")
 				return c.ReplaceRegistryMember(ctx, id, address)
 			}),
-		a.registryChange("lead [id]", "Make another JobManager lead, this one or any", "lead jm2", 0, "asked to lead",
+		a.registryChange("lead [id]", "Transfer leadership to this or any other JobManager", "lead jm2", 0, "asked to lead",
 			func(ctx context.Context, c *rest.Client, args []string) error {
 				if len(args) == 0 {
 					return c.LeadRegistry(ctx, "")
@@ -89,7 +89,7 @@ func newRegistryStatus(a *app) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:     "status",
-		Short:   "Print who leads, and how far the registry is",
+		Short:   "Print the leader and the replication status",
 		Example: "  flink-go registry status",
 		Args:    noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -197,7 +197,7 @@ func newRegistryList(a *app) *cobra.Command {
 	var asJSON, values bool
 	c := &cobra.Command{
 		Use:     "ls [kind[/name]]",
-		Short:   "List what the registry holds, as a tree: jobs, checkpoints, results, topics, members, operations, uploads, counters",
+		Short:   "List the entries as a tree",
 		Example: "  flink-go registry ls\n  flink-go registry ls -l topic/shop.orders",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
