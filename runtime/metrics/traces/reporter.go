@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
@@ -30,6 +31,7 @@ import (
 type Config struct {
 	// Endpoint is the OTLP receiver, http or https: http://127.0.0.1:4318. Without a path it is /v1/traces.
 	Endpoint string
+	GRPC     bool              // OTLP over gRPC instead of HTTP
 	Headers  map[string]string // of each request, for authentication
 	Timeout  time.Duration     // of a request, 0: 10 s
 	Service  string            // service.name, "": flink-go
@@ -57,11 +59,11 @@ const (
 
 // Start starts a Reporter. It does not wait for the receiver.
 func Start(cfg Config) (*Reporter, error) {
-	options, err := endpoint(&cfg)
+	client, err := newClient(&cfg)
 	if err != nil {
 		return nil, err
 	}
-	exporter, err := otlptrace.New(context.Background(), otlptracehttp.NewClient(options...))
+	exporter, err := otlptrace.New(context.Background(), client)
 	if err != nil {
 		return nil, core.E("start reporter of traces", core.Invalid, cfg.Endpoint, err)
 	}
@@ -76,7 +78,7 @@ func Start(cfg Config) (*Reporter, error) {
 	return r, nil
 }
 
-func endpoint(cfg *Config) ([]otlptracehttp.Option, error) {
+func newClient(cfg *Config) (otlptrace.Client, error) {
 	u, err := url.Parse(cfg.Endpoint)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, core.E("start reporter of traces", core.Invalid, "", fmt.Errorf("%q is no endpoint, want http://host:port or https://host:port", cfg.Endpoint))
@@ -93,7 +95,12 @@ func endpoint(cfg *Config) ([]otlptracehttp.Option, error) {
 	if cfg.Service == "" {
 		cfg.Service = "flink-go"
 	}
-	return []otlptracehttp.Option{otlptracehttp.WithEndpointURL(u.String()), otlptracehttp.WithHeaders(cfg.Headers), otlptracehttp.WithTimeout(cfg.Timeout)}, nil
+	if cfg.GRPC {
+		return otlptracegrpc.NewClient(otlptracegrpc.WithEndpointURL(u.Scheme+"://"+u.Host),
+			otlptracegrpc.WithHeaders(cfg.Headers), otlptracegrpc.WithTimeout(cfg.Timeout)), nil
+	}
+	return otlptracehttp.NewClient(otlptracehttp.WithEndpointURL(u.String()),
+		otlptracehttp.WithHeaders(cfg.Headers), otlptracehttp.WithTimeout(cfg.Timeout)), nil
 }
 
 // Close looks once more, exports what there is, and ends the Reporter. ctx bounds it.

@@ -211,6 +211,38 @@ func TestReporter(t *testing.T) {
 	}
 }
 
+func TestReporterOverGRPC(t *testing.T) {
+	rec := &receiver{}
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		_, _ = io.CopyN(io.Discard, req.Body, 5) // the header of a gRPC message
+		rec.ServeHTTP(w, req)
+		w.Header().Set("Content-Type", "application/grpc")
+		w.Header().Set("Trailer", "Grpc-Status")
+		_, _ = w.Write(make([]byte, 5)) // an empty reply
+		w.Header().Set("Grpc-Status", "0")
+	}))
+	server.Config.Protocols = new(http.Protocols)
+	server.Config.Protocols.SetUnencryptedHTTP2(true)
+	server.Start()
+	defer server.Close()
+	now := time.Now().UnixMilli()
+	j := job(core.NewJobID(), core.JobRunning, now+60_000)
+	j.Start = now + 59_000
+	r, err := traces.Start(traces.Config{Endpoint: server.URL, GRPC: true, Headers: map[string]string{"Authorization": "x"},
+		Timeout: time.Minute, Every: time.Hour, Jobs: dispatcher{j}, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	if len(rec.spans) != 2 || !strings.HasSuffix(rec.paths[0], ".TraceService/Export") || rec.auth != "x" {
+		t.Errorf("spans %v at %v", rec.spans, rec.paths)
+	}
+}
+
 func TestBadEndpoint(t *testing.T) {
 	for _, endpoint := range []string{"", "localhost:4318", "ftp://x", "http://"} {
 		if _, err := traces.Start(traces.Config{Endpoint: endpoint}); core.KindOf(err) != core.Invalid || !strings.Contains(err.Error(), "want http://") {
