@@ -2,12 +2,6 @@ package conf
 
 import "time"
 
-// ExecutionStateRecoveryResume makes an embedded job resume from its checkpoint directory.
-var ExecutionStateRecoveryResume = Option[bool]{
-	Key: "execution.state-recovery.resume", Type: boolean(),
-	Doc: "an embedded job stops with a savepoint on SIGTERM, and resumes from its checkpoint directory at the next start",
-}
-
 // Checkpointing is what holds for jobs that say nothing about their checkpoints.
 type Checkpointing struct {
 	Interval          time.Duration // 0: none by itself

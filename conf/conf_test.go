@@ -147,6 +147,7 @@ func TestB12_Files(t *testing.T) {
 		"quotes and tab":   {"flink-conf.yaml", "rest.port:\t\"7\"\r"},
 		"UTF-16":           {"config.yaml", "\xff\xfe" + strings.Join(strings.Split("rest.port: 7\n", ""), "\x00") + "\x00"},
 		"Latin-1 comment":  {"config.yaml", "# f\xfcr alle\nrest.port: 7\n"},
+		"no-break space":   {"config.yaml", "rest:\n  port:\u00a07\n"},
 		"alias":            {"config.yaml", "jobmanager.rpc.port: &p 7\nrest.port: *p\n"},
 		"merge":            {"config.yaml", "x: &x {port: 7}\ny: &y {port: 8}\nrest: {<<: [*x, *y]}\n"},
 		"overridden merge": {"config.yaml", "x: &x {port: 8}\nrest: {<<: *x, port: 7}\n"},

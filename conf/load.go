@@ -137,6 +137,11 @@ func resolve(layers []layer, warnings []string, faults []Fault) (*Config, error)
 		c.warnings = append(c.warnings, fmt.Sprintf("%s: %s: %s is not available, pebble is used: it also keeps state on local disk",
 			v.Origin, v.Key, v.Text))
 	}
+	if backend, set := StateBackendType.Lookup(c); set { // shown and passed on under its own name
+		v := c.values[StateBackendType.Key]
+		v.Text = backend
+		c.values[v.Key] = v
+	}
 	if len(faults) == 0 {
 		faults = c.contradictions()
 	}

@@ -106,6 +106,7 @@ var (
 	// Fault tolerance: where a job starts from.
 	ExecutionStateRecoveryPath            = Option[string]{Key: "execution.state-recovery.path", Type: text(), Optional: true, Doc: "Savepoint or checkpoint to start from", Older: []string{"execution.savepoint.path"}}
 	ExecutionStateRecoveryIgnoreUnclaimed = Option[bool]{Key: "execution.state-recovery.ignore-unclaimed-state", Type: boolean(), Doc: "Drop state that the program no longer has", Older: []string{"execution.savepoint.ignore-unclaimed-state"}}
+	ExecutionStateRecoveryResume          = Option[bool]{Key: "execution.state-recovery.resume", Type: boolean(), Doc: "An embedded job stops with a savepoint on SIGTERM, and resumes from its checkpoint directory"}
 	ExecutionStateRecoveryAtOnce          = Option[int]{Key: "execution.state-recovery.max-concurrent-restores", Type: integer(1, 1_000_000), Default: 256, Doc: "Subtasks per job that restore at once"}
 	ExecutionStateRecoveryClaimMode       = Option[string]{Key: "execution.state-recovery.claim-mode", Type: enum("NO_CLAIM", "CLAIM"), Default: "NO_CLAIM", Doc: "CLAIM lets the job delete the snapshot it started from", Older: []string{"execution.savepoint-restore-mode"}}
 	ExecutionStateRecoveryFromLocal       = Option[bool]{Key: "execution.state-recovery.from-local", Type: boolean(), Default: true, Doc: "Restore from local copies (Flink: false)", Older: []string{"state.backend.local-recovery"}}

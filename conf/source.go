@@ -70,15 +70,19 @@ func readDir(dir string) ([]Value, []string, []Fault) {
 	var warnings []string
 	for _, name := range []string{nestedFile, flatFile} {
 		path := filepath.Join(dir, name)
-		content, err := readFile(path)
+		content, wide, err := readFile(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			continue
 		case err != nil:
 			return nil, nil, whole(path, reason(err))
 		}
+		if wide {
+			warnings = append(warnings, path+" is UTF-16, which Flink and most tools do not read: save it as UTF-8")
+		}
 		if name == flatFile {
-			return parseFlat(path, content)
+			values, w, faults := parseFlat(path, content)
+			return values, append(warnings, w...), faults
 		}
 		if _, err := os.Lstat(filepath.Join(dir, flatFile)); err == nil {
 			warnings = append(warnings, fmt.Sprintf("%s is not read because %s is there", filepath.Join(dir, flatFile), path))
@@ -97,39 +101,40 @@ func reason(err error) string {
 	return err.Error()
 }
 
-func readFile(path string) (string, error) {
+// readFile also reports whether the file is UTF-16.
+func readFile(path string) (content string, wide bool, err error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	if !info.Mode().IsRegular() {
-		return "", errors.New("expected a file, this is a " + kindOf(info.Mode()))
+		return "", false, errors.New("expected a file, this is a " + kindOf(info.Mode()))
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	defer f.Close()
 	// One byte more than allowed tells a file that is too large, also one that grows.
 	b, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	if len(b) > maxFileSize {
-		return "", fmt.Errorf("larger than %s", MemorySize(maxFileSize))
+		return "", false, fmt.Errorf("larger than %s", MemorySize(maxFileSize))
 	}
-	text := decode(b)
+	text, wide := decode(b)
 	if strings.Contains(text, "\x00") {
-		return "", errors.New("expected a text, this is binary")
+		return "", false, errors.New("expected a text, this is binary")
 	}
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), nil
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n", ":\u00a0", ": ").Replace(text), wide, nil // the last is pasted from web pages
 }
 
 // undecodable replaces bytes that are not UTF-8. They are harmless in a comment, and refused in a key or value.
 const undecodable = "\ufffd"
 
 // decode reads UTF-8, or UTF-16 with a byte order mark.
-func decode(b []byte) string {
+func decode(b []byte) (text string, wide bool) {
 	var order binary.ByteOrder
 	switch {
 	case bytes.HasPrefix(b, []byte("\xff\xfe")):
@@ -137,13 +142,13 @@ func decode(b []byte) string {
 	case bytes.HasPrefix(b, []byte("\xfe\xff")):
 		order = binary.BigEndian
 	default:
-		return strings.ToValidUTF8(strings.TrimPrefix(string(b), "\ufeff"), undecodable)
+		return strings.ToValidUTF8(strings.TrimPrefix(string(b), "\ufeff"), undecodable), false
 	}
 	var units []uint16
 	for b = b[2:]; len(b) >= 2; b = b[2:] {
 		units = append(units, order.Uint16(b))
 	}
-	return string(utf16.Decode(units)) + strings.Repeat(undecodable, len(b))
+	return string(utf16.Decode(units)) + strings.Repeat(undecodable, len(b)), true
 }
 
 const wantUTF8 = "expected UTF-8: save the file in that encoding"

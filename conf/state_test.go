@@ -27,6 +27,9 @@ func TestStateBackend(t *testing.T) {
 		if got := StateBackendType.Get(c); got != want {
 			t.Errorf("%s: %s, want %s", flag, got, want)
 		}
+		if text, set := c.Settings()[StateBackendType.Key]; set && text != want {
+			t.Errorf("%s: workers get %q", flag, text)
+		}
 		warned := strings.Contains(strings.Join(c.Warnings(), "\n"), "pebble is used")
 		if replaced := want == "pebble" && !strings.HasSuffix(flag, "pebble"); warned != replaced {
 			t.Errorf("%s: warnings %q", flag, c.Warnings())

@@ -33,6 +33,9 @@ func (r *role) settle() error {
 	if err != nil {
 		return err
 	}
+	if err := c.ApplyStorage(); err != nil { // the client reads the savepoint that the job starts from
+		return err
+	}
 	r.conf = c
 	for k, v := range c.Settings() {
 		if slices.ContainsFunc(jobKeys(), func(prefix string) bool { return strings.HasPrefix(k, prefix) }) {

@@ -94,11 +94,7 @@ func (a *app) check(ctx context.Context, f runFlags, from string, args []string,
 			return err
 		}
 	}
-	c, err := a.config()
-	if err != nil {
-		return err
-	}
-	if err := c.ApplyStorage(); err != nil {
+	if _, err := a.config(); err != nil { // for its storage options
 		return err
 	}
 	registry := all.Registry()

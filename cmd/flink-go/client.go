@@ -12,7 +12,7 @@ import (
 	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
-// config loads the configuration in force for this command.
+// config loads the configuration of this command, and applies its storage options to the process.
 func (a *app) config(more ...string) (*conf.Config, error) {
 	dir := a.configDir
 	if dir == "" {
@@ -22,7 +22,7 @@ func (a *app) config(more ...string) (*conf.Config, error) {
 	if err != nil {
 		return nil, usageError{err}
 	}
-	return c, nil
+	return c, c.ApplyStorage()
 }
 
 // address is the REST address to talk to, or several with commas between: -m, else what is configured, else the cluster that was

@@ -58,6 +58,9 @@ func newState(a *app) *cobra.Command {
 }
 
 func (a *app) state(ctx context.Context, from string, q *stateQuery) error {
+	if _, err := a.config(); err != nil { // for its storage options
+		return err
+	}
 	registry := all.Registry()
 	defer func() { _ = registry.Close() }() // it was only read
 	if _, err := os.Stat(from); err != nil && !strings.Contains(from, ":/") {

@@ -48,11 +48,7 @@ func TestS3(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Files: []string{"testdata/servers/s3.txtar"}, RequireExplicitExec: true, Cmds: commands,
 		Setup: func(env *testscript.Env) error {
-			for name, value := range map[string]string{
-				"AWS_ENDPOINT_URL": endpoint, "AWS_REGION": "us-east-1", "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "testtest",
-			} {
-				env.Setenv(name, value)
-			}
+			env.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 			if err := setup(env); err != nil {
 				return err
 			}
@@ -60,8 +56,9 @@ func TestS3(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			folder := "s3://checkpoints/" + rand.Text() + "?use_path_style=true"
-			_, err = fmt.Fprintf(conf, "execution.checkpointing.dir: %s\nexecution.checkpointing.savepoint-dir: %[1]s\n", folder)
+			folder := "s3p://checkpoints/" + rand.Text()
+			_, err = fmt.Fprintf(conf, "execution.checkpointing.dir: %s\nexecution.checkpointing.savepoint-dir: %[1]s\n"+
+				"s3.endpoint: %s\ns3.path.style.access: true\ns3.access-key: test\ns3.secret-key: testtest\n", folder, endpoint)
 			return errors.Join(err, conf.Close())
 		},
 	})

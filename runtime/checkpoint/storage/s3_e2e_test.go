@@ -37,7 +37,7 @@ func proxiedS3(t *testing.T, scheme string, drop func(*http.Response) bool) *sto
 	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
 	front := httptest.NewServer(proxy)
 	t.Cleanup(front.Close)
-	for _, name := range strings.Fields(`AWS_ENDPOINT_URL_S3 AWS_REGION AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+	for name := range strings.FieldsSeq(`AWS_ENDPOINT_URL_S3 AWS_REGION AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
 		AWS_SESSION_TOKEN FLINKGO_S3_PATH_STYLE_ACCESS`) {
 		t.Setenv(name, "")
 	}

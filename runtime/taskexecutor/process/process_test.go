@@ -203,7 +203,7 @@ func misbehave(what string, args []string, l net.Listener, send func(*pb.FromWor
 }
 
 // held keeps memory of a worker alive.
-var held []byte //nolint:unused // only written
+var held []byte
 
 func state(s string) *pb.FromWorker {
 	return &pb.FromWorker{Message: &pb.FromWorker_State{State: &pb.TaskState{State: s}}}

@@ -30,7 +30,7 @@ const (
 func (s *store) Create(ctx context.Context, name string) (storage.Writer, error) {
 	w := &writer{ctx: ctx, store: s, name: s.path(name)}
 	if err := w.persist(func() error { return nil }); err != nil {
-		return nil, errors.Join(err, w.Abort())
+		return nil, errors.Join(err, w.Abort()) //nolint:contextcheck // the writer has ctx
 	}
 	return w, nil
 }

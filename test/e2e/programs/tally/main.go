@@ -17,14 +17,15 @@ import (
 )
 
 type options struct {
-	out     string
-	records uint64
-	keys    uint64
-	rate    float64
-	every   time.Duration
-	shape   int
-	dir     string
-	saves   string
+	out       string
+	records   uint64
+	keys      uint64
+	rate      float64
+	every     time.Duration
+	shape     int
+	dir       string
+	saves     string
+	hangAbove int
 }
 
 func main() {
@@ -37,6 +38,7 @@ func main() {
 	flag.IntVar(&o.shape, "shape", 1, "1: the first release; 2: a wider field and a new one; 3: another type; 4: no state; 5: another sink")
 	flag.StringVar(&o.dir, "dir", "", "folder of checkpoints")
 	flag.StringVar(&o.saves, "saves", "", "folder of savepoints")
+	flag.IntVar(&o.hangAbove, "hang-above", 0, "parallelism above which Open never returns; 0: none")
 	flag.Parse()
 	if o.out == "" {
 		fmt.Fprintln(os.Stderr, "usage: tally -out FOLDER [options]")
@@ -64,7 +66,7 @@ func build(env *stream.Env, o options) {
 	var counts *stream.Stream[line]
 	switch o.shape {
 	case 1, 5:
-		counts = stream.Process(byKey, &first{state.NewValue[firstTally]("tally")}).UID("tally")
+		counts = stream.Process(byKey, &first{state.NewValue[firstTally]("tally"), o.hangAbove}).UID("tally")
 	case 2:
 		counts = stream.Process(byKey, &second{state.NewValue[secondTally]("tally")}).UID("tally")
 	case 3:
@@ -88,7 +90,18 @@ type line struct {
 
 type firstTally struct{ Count int32 }
 
-type first struct{ tally *state.Value[firstTally] }
+type first struct {
+	tally     *state.Value[firstTally]
+	hangAbove int
+}
+
+// Open hangs if it was told to.
+func (f *first) Open(ctx *stream.RuntimeContext) error {
+	if f.hangAbove > 0 && ctx.Parallelism() > f.hangAbove {
+		select {}
+	}
+	return nil
+}
 
 func (f *first) State() []state.Descriptor { return []state.Descriptor{f.tally} }
 
