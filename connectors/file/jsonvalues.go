@@ -40,7 +40,7 @@ func layoutOf(head string, lineEnd byte, record reflect.Type) jsonLayout {
 	spansLines := strings.IndexByte(first, lineEnd) >= 0
 	sameLine, later, _ := strings.Cut(head, string(lineEnd))
 	second, _, _ := strings.Cut(strings.TrimLeft(later, jsonSpace), string(lineEnd))
-	if !(valid && spansLines) && strings.HasPrefix(second, "{") && json.Valid([]byte(second)) && sameLine != "[" {
+	if (!valid || !spansLines) && strings.HasPrefix(second, "{") && json.Valid([]byte(second)) && sameLine != "[" {
 		return oneValuePerLine
 	}
 

@@ -42,8 +42,8 @@ func parseHiddenName(name string) (of owner, subtask int, ok bool) {
 
 // leftovers are the hidden files of the jobs from whose savepoints or checkpoints this one was restored.
 //
-// They hold records that this job writes again. They are removed when it has completed a checkpoint, since until then the
-// predecessor's own checkpoints may be needed, and only if nothing shows that the predecessor is still running.
+// They hold records that this job writes again. They are removed when it has completed a checkpoint, since until then
+// the predecessor's own checkpoints may be needed, and only if nothing shows that the predecessor is still running.
 type leftovers struct {
 	writers      *state.OperatorList[string] // this job and its predecessors
 	predecessors []string                    // whose files may be there

@@ -104,8 +104,8 @@ func absolute(name string) (string, error) {
 	return cleanLocal(dir + "/" + name), err
 }
 
-// checkOutlivesWorker refuses an absolute path in the directory that a TaskManager deletes when the worker ends. That is
-// the worker's TMPDIR, and its working directory unless the machine has the client's.
+// checkOutlivesWorker refuses an absolute path in the directory that a TaskManager deletes when the worker ends. That
+// is the worker's TMPDIR, and its working directory unless the machine has the client's.
 func checkOutlivesWorker(dir string) error {
 	if os.Getenv("FLINKGO_ROLE") != "worker" {
 		return nil
@@ -219,8 +219,8 @@ func (l localFiles) publish(ctx context.Context, dir string, p *pendingPart) err
 	return fsync.Dir(dir)
 }
 
-// moveNew renames a file, of which info is known, without replacing another. Where the file system cannot do that a link
-// and a removal do; where it has no links either there is a moment in which another job's file of that name could be
+// moveNew renames a file, of which info is known, without replacing another. Where the file system cannot do that a
+// link and a removal do; where it has no links either there is a moment in which another job's file of that name could be
 // replaced.
 func moveNew(from, to string, info fs.FileInfo) error {
 	err := renameNew(from, to)

@@ -31,8 +31,8 @@ const (
 // In a job with checkpoints a part is in progress until it is full or a checkpoint begins, then pending, under a hidden
 // name that is in the checkpoint, and finished when the checkpoint is complete. Hidden names hold job, operator and
 // attempt: an attempt that is not the job's any more, but does not know it, writes to files that nobody else has, and a
-// job may have several sinks that write to one directory. All hidden files are in the top directory, so that one listing
-// finds what an attempt has left.
+// job may have several sinks that write to one directory. All hidden files are in the top directory, so that one
+// listing finds what an attempt has left.
 type output struct {
 	ctx   *stream.RuntimeContext
 	c     *sinkConfig
@@ -301,6 +301,7 @@ func (o *output) Commit(ctx context.Context, t stream.Transaction) error {
 		return stream.Permanent(fmt.Errorf("the pending part %s was deleted from %s before it was committed: its "+
 			"records are lost, unless the job is restored from an earlier checkpoint", part.File, shown(part.Dir)))
 	}
+	//nolint:contextcheck // a log record needs no deadline
 	drops.Notice(o.ctx.Log(), "a part file is neither pending nor finished: taken for finished and moved away. If it is "+
 		"on another machine, let the sink write to a directory that all machines share",
 		"directory", shown(part.Dir), "file", part.File)

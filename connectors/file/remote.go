@@ -119,8 +119,8 @@ func (r *remoteFiles) mkdirAll(ctx context.Context, dir string) error {
 	return r.failed("make directory", dir, r.store.MkdirAll(ctx, storeName(dir)))
 }
 
-// create returns a temporary file without a name, so that a killed process leaves nothing. A part is uploaded when it is
-// complete: writing then never waits for the network, and holds no upload open while the input is idle.
+// create returns a temporary file without a name, so that a killed process leaves nothing. A part is uploaded when it
+// is complete: writing then never waits for the network, and holds no upload open while the input is idle.
 func (*remoteFiles) create(string) (*os.File, error) {
 	f, err := os.CreateTemp("", "flink-go-part-")
 	if err != nil {

@@ -85,8 +85,8 @@ type format[T any] struct {
 // checkpoints. A file has a hidden name that ends in ".inprogress" while it is written to, and in ".pending" when it is
 // complete on disk and waits for the checkpoint that it belongs to; then it is renamed, and not touched again. So who
 // reads dir at any time, and takes what is not hidden, sees each record once; files may be moved away. Each checkpoint
-// with records begins a new file. Files that are in dir are never replaced. What an attempt leaves behind that no checkpoint
-// has is removed by the next one.
+// with records begins a new file. Files that are in dir are never replaced. What an attempt leaves behind that no
+// checkpoint has is removed by the next one.
 //
 // dir is a path or a URL, as for Lines. If subtasks may run on several machines it must be one that they share. In
 // remote storage and in partitions, names also have a random part.
@@ -168,7 +168,8 @@ func sinkOf[T any](c *sinkConfig, newWriter func(*output, partitioner[T]) stream
 	if c.spreadsheet {
 		c.faults = append(c.faults, "ForSpreadsheets is an option of WriteCSV")
 	}
-	return stream.DescribeSink(stream.SinkInfo{Faults: c.faults}, func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
+	info := stream.SinkInfo{Faults: c.faults}
+	return stream.DescribeSink(info, func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
 		out, err := openOutput(ctx, c)
 		if err != nil {
 			return nil, err

@@ -42,7 +42,8 @@ type text struct {
 }
 
 func openText(o *openPart, c *config) (*text, error) {
-	t := &text{openPart: o, limit: c.lineLimit, lineEnd: '\n', head: make([]byte, min(o.Size, headSize)), release: func() {}}
+	t := &text{openPart: o, limit: c.lineLimit, lineEnd: '\n', release: func() {}}
+	t.head = make([]byte, min(o.Size, headSize))
 	n, err := o.file.ReadAt(t.head, 0)
 	if t.head = t.head[:n]; err != nil && !errors.Is(err, io.EOF) {
 		return t, err
@@ -103,7 +104,8 @@ type failingReader struct{ err error }
 
 func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 
-// encodingOf returns the encoding that a byte order mark or the zeros of UTF-16 show, else the given one; nil for UTF-8.
+// encodingOf returns the encoding that a byte order mark or the zeros of UTF-16 show, else the given one.
+// nil stands for UTF-8.
 func encodingOf(head []byte, given encoding.Encoding) encoding.Encoding {
 	has := func(mark string) bool { return bytes.HasPrefix(head, []byte(mark)) }
 	switch {
