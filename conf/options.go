@@ -203,19 +203,24 @@ var (
 	EnvPidDir   = Option[string]{Key: "env.pid.dir", Type: text(), Default: "/tmp", Doc: "PID file directory"}
 
 	// Job pipelines.
-	NettyConnectorTopicStorage      = Option[string]{Key: "nettyconnector.registerserver.topic.storage", Type: registryPath(), Default: "/flink/nettyconnector", Doc: "Registry path of topics, equal on all processes"}
-	NettyConnectorZookeeperQuorum   = Option[string]{Key: "nettyconnector.registerserver.zookeeper.quorum", Type: text(), Optional: true, Doc: "ZooKeeper servers: host:port,host:port[/chroot]", Else: []string{"high-availability.zookeeper.quorum"}}
-	NettyConnectorZookeeperTimeout  = Option[time.Duration]{Key: "nettyconnector.registerserver.zookeeper.session-timeout", Type: duration(time.Second), Default: time.Minute, Doc: "ZooKeeper session timeout"}
-	NettyConnectorZookeeperUser     = Option[string]{Key: "nettyconnector.registerserver.zookeeper.user", Type: text(), Optional: true, Doc: "ZooKeeper user. Unset: topics are open to all"}
-	NettyConnectorZookeeperAuth     = Option[string]{Key: "nettyconnector.registerserver.zookeeper.auth", Type: enum("digest", "sasl"), Optional: true, Doc: "sasl is DIGEST-MD5. Unset: digest"}
-	NettyConnectorZookeeperPassword = Option[string]{Key: "nettyconnector.registerserver.zookeeper.password", Type: text(), Optional: true, Doc: "Digest password"}
-	NettyConnectorPortRange         = Option[Ports]{Key: "nettyconnector.sinkserver.port.range", Type: ports(), Default: Ports{{28444, 28943}}, Doc: "Publisher ports, one per subtask"}
-	NettyConnectorSubnet            = Option[netip.Prefix]{Key: "nettyconnector.sinkserver.subnet", Type: subnet(), Optional: true, Doc: "Subnet that publishers listen in; 0.0.0.0/32: all. Unset: the advertised address"}
-	NettyConnectorSSLEnabled        = Option[bool]{Key: "nettyconnector.ssl.enabled", Type: boolean(), Doc: "Encrypt pipelines; also needs security.ssl.internal.enabled"}
-	NettyConnectorBufferMemory      = Option[MemorySize]{Key: "nettyconnector.buffer.memory", Type: memory(64 << 10), Optional: true, Doc: "Unacknowledged records in memory per subtask. Unset: 512 mb, at most 1/16 of worker memory and 1/4 over all slots"}
-	NettyConnectorBufferDisk        = Option[MemorySize]{Key: "nettyconnector.buffer.disk", Type: memory(0), Default: 10 << 30, Doc: "Unacknowledged records on disk per subtask"}
-	NettyConnectorOnMissing         = Option[string]{Key: "nettyconnector.subscriber.on-missing", Type: enum("error", "earliest", "latest"), Default: "error", Doc: "Response to records that are no longer retained"}
-	NettyConnectorSubscriberTimeout = Option[time.Duration]{Key: "nettyconnector.subscriber.timeout", Type: duration(0), Default: time.Hour, Doc: "Time before a disconnected subscriber is dropped"}
+	NettyConnectorTopicStorage       = Option[string]{Key: "nettyconnector.registerserver.topic.storage", Type: registryPath(), Default: "/flink/nettyconnector", Doc: "Registry path of topics, equal on all processes"}
+	NettyConnectorRegistryAddress    = Option[string]{Key: "nettyconnector.registerserver.address", Type: text(), Optional: true, Doc: "REST addresses of a registry shared between clusters, comma-separated"}
+	NettyConnectorRegistryTokenFile  = Option[string]{Key: "nettyconnector.registerserver.token-file", Type: text(), Optional: true, Doc: "Its token, of role submit"}
+	NettyConnectorRegistryTruststore = Option[string]{Key: "nettyconnector.registerserver.truststore", Type: text(), Optional: true, Doc: "Its CA; implies HTTPS"}
+	NettyConnectorRegistryKeystore   = Option[string]{Key: "nettyconnector.registerserver.keystore", Type: text(), Optional: true, Doc: "Client certificate for it"}
+	NettyConnectorRegistryLease      = Option[time.Duration]{Key: "nettyconnector.registerserver.lease", Type: duration(time.Second), Default: 30 * time.Second, Doc: "Time until a shared registry or ZooKeeper frees a vanished publisher's topics"}
+	NettyConnectorZookeeperQuorum    = Option[string]{Key: "nettyconnector.registerserver.zookeeper.quorum", Type: text(), Optional: true, Doc: "ZooKeeper servers: host:port,host:port[/chroot]", Else: []string{"high-availability.zookeeper.quorum"}}
+	NettyConnectorZookeeperTimeout   = Option[time.Duration]{Key: "nettyconnector.registerserver.zookeeper.session-timeout", Type: duration(time.Second), Default: time.Minute, Doc: "ZooKeeper session timeout"}
+	NettyConnectorZookeeperUser      = Option[string]{Key: "nettyconnector.registerserver.zookeeper.user", Type: text(), Optional: true, Doc: "ZooKeeper user. Unset: topics are open to all"}
+	NettyConnectorZookeeperAuth      = Option[string]{Key: "nettyconnector.registerserver.zookeeper.auth", Type: enum("digest", "sasl"), Optional: true, Doc: "sasl is DIGEST-MD5. Unset: digest"}
+	NettyConnectorZookeeperPassword  = Option[string]{Key: "nettyconnector.registerserver.zookeeper.password", Type: text(), Optional: true, Doc: "Digest password"}
+	NettyConnectorPortRange          = Option[Ports]{Key: "nettyconnector.sinkserver.port.range", Type: ports(), Default: Ports{{28444, 28943}}, Doc: "Publisher ports, one per subtask"}
+	NettyConnectorSubnet             = Option[netip.Prefix]{Key: "nettyconnector.sinkserver.subnet", Type: subnet(), Optional: true, Doc: "Subnet that publishers listen in; 0.0.0.0/32: all. Unset: the advertised address"}
+	NettyConnectorSSLEnabled         = Option[bool]{Key: "nettyconnector.ssl.enabled", Type: boolean(), Doc: "Encrypt pipelines; also needs security.ssl.internal.enabled"}
+	NettyConnectorBufferMemory       = Option[MemorySize]{Key: "nettyconnector.buffer.memory", Type: memory(64 << 10), Optional: true, Doc: "Unacknowledged records in memory per subtask. Unset: 512 mb, at most 1/16 of worker memory and 1/4 over all slots"}
+	NettyConnectorBufferDisk         = Option[MemorySize]{Key: "nettyconnector.buffer.disk", Type: memory(0), Default: 10 << 30, Doc: "Unacknowledged records on disk per subtask"}
+	NettyConnectorOnMissing          = Option[string]{Key: "nettyconnector.subscriber.on-missing", Type: enum("error", "earliest", "latest"), Default: "error", Doc: "Response to records that are no longer retained"}
+	NettyConnectorSubscriberTimeout  = Option[time.Duration]{Key: "nettyconnector.subscriber.timeout", Type: duration(0), Default: time.Hour, Doc: "Time before a disconnected subscriber is dropped"}
 
 	// TLS and security.
 	SSLInternalEnabled    = Option[bool]{Key: "security.ssl.internal.enabled", Type: boolean(), Doc: "Mutual TLS 1.3 between all processes", Older: []string{"security.ssl.enabled"}}
@@ -308,6 +313,7 @@ func sections() []section {
 			EnvLogDir, EnvLogLevel, EnvLogMax, EnvPidDir,
 		}},
 		{"Job pipelines", []definition{
+			NettyConnectorRegistryAddress, NettyConnectorRegistryTokenFile, NettyConnectorRegistryTruststore, NettyConnectorRegistryKeystore, NettyConnectorRegistryLease,
 			NettyConnectorTopicStorage, NettyConnectorZookeeperQuorum, NettyConnectorZookeeperTimeout, NettyConnectorZookeeperUser, NettyConnectorZookeeperAuth, NettyConnectorZookeeperPassword,
 			NettyConnectorPortRange, NettyConnectorSubnet, NettyConnectorSSLEnabled,
 			NettyConnectorBufferMemory, NettyConnectorBufferDisk, NettyConnectorSubscriberTimeout, NettyConnectorOnMissing,

@@ -377,6 +377,44 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Done"}
         default: {$ref: "#/components/responses/Error"}
+  /registry/topics:
+    get:
+      operationId: readTopicEntries
+      summary: Read or watch the entries of a topic, for jobs of other clusters.
+      parameters:
+        - {name: name, in: query, required: true, schema: {type: string}}
+        - {name: subtasks, in: query, description: Also the entries below the name., schema: {type: boolean}}
+        - {name: wait, in: query, description: Milliseconds to wait for a change., schema: {type: integer}}
+        - {name: after, in: query, description: The revision to wait beyond., schema: {type: integer}}
+      responses:
+        "200":
+          description: "The revision of the registry, and entries with name, revision and a base64 value."
+          content: {application/json: {schema: {type: object}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: commitTopicEntries
+      summary: Change leased topics atomically. The status is 409 if an entry has another revision.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [id, job, changes]
+              properties:
+                id: {type: string, description: Makes a repeated request take effect once.}
+                job: {type: string}
+                changes:
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      name: {type: string}
+                      revision: {type: integer}
+                      action: {type: string, enum: [check, put, delete, delete-if-empty]}
+                      value: {type: string, format: byte}
+      responses:
+        "200": {description: The revision of the change., content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/Error"}
   /registry/leader:
     post:
       operationId: leadRegistry

@@ -111,6 +111,8 @@ func (s *Server) routes() []route {
 		{remove, "/topics/:topic/subscribers/:subscriber", s.forgetSubscriber, Submitter},
 		{get, "/registry", s.registryState, Viewer},
 		{get, "/registry/entries", s.registryEntries, Viewer},
+		{get, "/registry/topics", s.topicEntries, Submitter}, // with the secrets of topics
+		{post, "/registry/topics", s.commitTopics, Submitter},
 		{get, "/registry/members", s.registryMembers, Viewer},
 		{post, "/registry/members", s.addMember, Admin},
 		{put, "/registry/members/:memberid", s.replaceMember, Admin},

@@ -17,6 +17,7 @@ import (
 type RuntimeContext struct {
 	op     *operator.Context
 	states *state.Operator // nil: none yet
+	claims []string        // of the job's sinks, for a sink
 	source *sourceContext  // nil: the operator is no source
 }
 

@@ -18,6 +18,7 @@ type Env struct {
 	config graph.JobConfig
 	nodes  []*node
 	faults graph.Faults
+	claims []string // see SinkInfo.Claim
 
 	watermarkInterval time.Duration // negative: not set
 	onError           ErrorPolicy

@@ -60,9 +60,10 @@ type PatientWriter interface {
 
 // To writes a stream to a sink: an end of the program.
 func To[T any](s *Stream[T], sink Sink[T]) *StreamSink {
-	n := s.flow().consume(graph.Sink, "To", nil, func(b *operators.Base) (operator.Instance, error) {
+	var n *node
+	n = s.flow().consume(graph.Sink, "To", nil, func(b *operators.Base) (operator.Instance, error) {
 		return operators.Sink[T](b, func() (operators.Writer, error) {
-			w, err := sink(b.Runtime.(*RuntimeContext))
+			w, err := sink(n.sinkContext(b))
 			return withOptionalMethods(operators.Writer{Output: w, Object: w}), err
 		}), nil
 	})
@@ -74,7 +75,16 @@ func (n *node) describeSink(info SinkInfo) *StreamSink {
 	for _, f := range info.Faults {
 		n.fault("sink %q: %s", n.Name, f)
 	}
+	if info.Claim != "" {
+		n.env.claims = append(n.env.claims, info.Claim)
+	}
 	return &StreamSink{n}
+}
+
+func (n *node) sinkContext(b *operators.Base) *RuntimeContext {
+	ctx := b.Runtime.(*RuntimeContext)
+	ctx.claims = n.env.claims
+	return ctx
 }
 
 func withOptionalMethods(w operators.Writer) operators.Writer {

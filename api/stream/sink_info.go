@@ -12,7 +12,12 @@ type SinkInfo struct {
 	Name string // shown in plans; "Sink" if empty
 	// Faults are the validation errors of the connector's options. To reports each at its line.
 	Faults []string
+	// Claim names something that the sink needs exclusively, such as a topic. See RuntimeContext.SinkClaims.
+	Claim string
 }
+
+// SinkClaims returns to a sink the SinkInfo.Claim of all sinks of its job, so that it can acquire them in one step.
+func (c *RuntimeContext) SinkClaims() []string { return c.claims }
 
 // DescribeSink returns sink with a description. If the result is wrapped in another Sink, To cannot see the description
 // and the faults fail the sink when it opens.

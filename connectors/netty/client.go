@@ -54,6 +54,11 @@ type inbox struct {
 	absent      bool   // there is no such topic
 	secret      []byte // of the topic, nil: it has none
 
+	found       bool          // the topic was there at some time
+	findBy      time.Time     // until when it may yet appear, for a source that only has to say goodbye
+	unreachable []int         // subtasks of the publisher, see reaches
+	grace       time.Duration // in which a publisher registers again whose lease has expired
+
 	admitted chan struct{} // closed when a publisher has taken the source for the first time, see NettyClient.first
 	admit    sync.Once
 	refused  atomic.Bool // another job has the name
@@ -135,11 +140,31 @@ func (in *inbox) finished() bool {
 	return in.over
 }
 
-// left tells whether all publishers know.
+// left reports whether all publishers know, or are gone.
 func (in *inbox) left() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.clients == 0 || in.absent
+	switch {
+	case !in.absent:
+		return in.clients == 0
+	case in.found: // a publisher whose lease has expired still answers
+		return in.clients == len(in.unreachable)
+	default:
+		return !time.Now().Before(in.findBy)
+	}
+}
+
+// reaches notes whether the last attempt to connect to a subtask of the publisher succeeded.
+func (in *inbox) reaches(subtask int, ok bool) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.unreachable = slices.DeleteFunc(in.unreachable, func(n int) bool { return n == subtask })
+	if ok {
+		return
+	}
+	if in.unreachable = append(in.unreachable, subtask); in.over {
+		in.deliver()
+	}
 }
 
 // topic notes whether there is a publisher, and what opens its connections.
@@ -154,6 +179,10 @@ func (in *inbox) topic(p *Publisher, there bool) {
 			}
 		}
 	}
+	if !in.found && !in.absent {
+		in.findBy = time.Now().Add(in.grace)
+	}
+	in.found = in.found || there
 	if in.absent = !there; in.absent && in.over {
 		in.deliver()
 	}
@@ -434,6 +463,7 @@ func (c *NettyClient) run(ctx context.Context) {
 	}
 	backoff := retry.NewBackoff(leastPause, mostPause).WithJitter()
 	var taken time.Time // since when the name is another job's
+	defer c.in.reaches(c.subtask, true)
 	for {
 		life, end := context.WithCancelCause(ctx)
 		moved := make(chan RegisterRecord, 1)
@@ -472,6 +502,8 @@ func (c *NettyClient) run(ctx context.Context) {
 		}
 		if connected {
 			backoff.Reset()
+		} else {
+			c.in.reaches(c.subtask, false)
 		}
 		select {
 		case at = <-moved:

@@ -53,6 +53,7 @@ func connect(ctx context.Context, in *inbox, to *RegisterRecord) (connected bool
 	if err := h.greet(r, to); err != nil {
 		return false, err
 	}
+	in.reaches(to.Subtask, true)
 	in.connection(1)
 	defer in.connection(-1)
 	var talking sync.WaitGroup

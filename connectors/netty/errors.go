@@ -4,11 +4,22 @@ import (
 	"fmt"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/core"
 )
 
 // permanent is an error that a restart of the job would only repeat.
 func permanent(format string, args ...any) error {
 	return stream.Permanent(fmt.Errorf(format, args...))
+}
+
+// classify marks those errors of a registry as permanent that refuse the request itself.
+func classify(err error) error {
+	switch core.KindOf(err) {
+	case core.Invalid, core.PermissionDenied, core.TooLarge:
+		return stream.Permanent(err)
+	default:
+		return err
+	}
 }
 
 // errRestarted says that the publisher no longer has final records that the subscriber has read.

@@ -15,19 +15,28 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/sharedregistry"
 )
 
 // NewRegisterServerHandler makes the handler of one subtask. A program chooses one for each sink and source; both ends of a pipeline
 // need the same.
 type NewRegisterServerHandler func(ctx *stream.RuntimeContext) RegisterServerHandler
 
-// RaftRegisterServerHandler keeps topics in the registry of the cluster, on which its JobManagers agree: the default (S-035). Who may ask is for
-// the runtime to know, so no program has credentials (S-040).
+// RaftRegisterServerHandler, the default, keeps topics in the Raft registry of the job's cluster, or in the shared one
+// that nettyconnector.registerserver.address names.
 func RaftRegisterServerHandler(ctx *stream.RuntimeContext) RegisterServerHandler {
+	if sharedregistry.Address(ctx.Pipelines().Settings) != "" {
+		return &sharedHandler{job: ctx.JobID()}
+	}
 	return clusterHandler{handler{ctx.Pipelines().Registry}}
 }
 
-type clusterHandler struct{ handler }
+// clusterHandler is no LeaseRenewer: the JobManagers know when a job is over.
+type clusterHandler struct{ RegisterServerHandler }
+
+func (clusterHandler) String() string {
+	return "this job's own cluster; jobs of different clusters need nettyconnector.registerserver.address"
+}
 
 // Withdraw implements RegisterServerHandler. The JobManagers delete the topics of a job that is over.
 func (clusterHandler) Withdraw(context.Context, string, RegisterRecord) error { return nil }
@@ -40,6 +49,7 @@ func MemoryRegisterServerHandler() NewRegisterServerHandler {
 }
 
 // HandlerOf is a handler over any store that can be an operator.Registry. It has all rules, so that a store has none.
+// It is a LeaseRenewer.
 func HandlerOf(r operator.Registry) RegisterServerHandler { return handler{r} }
 
 type handler struct{ registry operator.Registry }
@@ -55,32 +65,43 @@ func (h handler) CreateTopicNode(ctx context.Context, t Topic) error {
 	if err := CheckTopicName(t.Name); err != nil {
 		return err
 	}
-	now := time.Now().UnixMicro()
+	var earliest int64 // generations rise across a takeover, whatever the clocks say
 	for {
 		old, entry, err := h.topic(ctx, t.Name)
+		var changes []operator.RegistryChange
+		var taken *Topic
+		switch {
+		case err != nil:
+		case old == nil:
+			t.Since = max(time.Now().UnixMicro(), earliest)
+			changes, taken, err = h.claim(ctx, &t)
+		case old.Job != t.Job:
+			taken = old
+		default:
+			t.Since, t.Renewals = old.Since, old.Renewals
+		}
 		switch {
 		case err != nil:
 			return err
-		case old == nil:
-			t.Since = now
-		case old.Job != t.Job:
-			return &TopicTakenError{Topic: t.Name, Job: old.Job, JobName: old.JobName, Subtask: -1}
+		case taken == nil:
+		case taken.LeaseMillis <= 0 || t.LeaseMillis <= 0:
+			return &TopicTakenError{Topic: taken.Name, Job: taken.Job, JobName: taken.JobName, Subtask: -1}
 		default:
-			t.Since = old.Since
+			if err := h.contend(ctx, taken); err != nil {
+				return err
+			}
+			earliest = max(earliest, taken.Since+1)
+			continue
 		}
-		value, err := json.Marshal(t) //nolint:gosec // with its secret: subscribers find it there
-		if err != nil {
-			return core.E("create topic", core.Invalid, t.Name, err)
+		own, err := put(&t, entry.Revision)
+		if err != nil || bytes.Equal(entry.Value, own.Value) {
+			return err
 		}
-		if bytes.Equal(entry.Value, value) {
-			return nil
-		}
-		changes, err := h.readsNotItself(ctx, t)
+		checks, err := h.readsNotItself(ctx, t)
 		if err != nil {
 			return err
 		}
-		changes = append(changes, operator.RegistryChange{Name: t.Name, Revision: entry.Revision, Action: operator.RegistryPut, Value: value})
-		_, err = h.registry.Commit(ctx, changes...)
+		_, err = h.registry.Commit(ctx, slices.Concat(checks, changes, []operator.RegistryChange{own})...)
 		if core.KindOf(err) == core.Conflict {
 			continue // another subtask was first, or a topic changed that was looked at
 		}
@@ -120,7 +141,8 @@ func (h handler) readsNotItself(ctx context.Context, t Topic) ([]operator.Regist
 	for ; len(next) > 0; next = next[1:] {
 		name := next[0]
 		var read *Topic
-		if name != t.Name {
+		own := name == t.Name || slices.Contains(t.With, name)
+		if !own {
 			var entry operator.RegistryEntry
 			var err error
 			if read, entry, err = h.topic(ctx, name); err != nil {
@@ -128,7 +150,7 @@ func (h handler) readsNotItself(ctx context.Context, t Topic) ([]operator.Regist
 			}
 			checks = append(checks, operator.RegistryChange{Name: name, Revision: entry.Revision})
 		}
-		if name == t.Name || read != nil && read.Job == t.Job {
+		if own || read != nil && read.Job == t.Job {
 			path := []string{strconv.Quote(name)}
 			for at := from[name]; at != t.Name; at = from[at] {
 				path = append(path, strconv.Quote(at))

@@ -2,6 +2,8 @@ package netty
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
@@ -142,6 +144,24 @@ func (o *options) register(ctx *stream.RuntimeContext) RegisterServerHandler {
 		return RaftRegisterServerHandler(ctx)
 	}
 	return o.handler(ctx)
+}
+
+// claimPrefix is equal for the sinks that register their topics in the same way.
+func (o *options) claimPrefix() string { return fmt.Sprintf("netty/%p/", o.handler) }
+
+func (o *options) describe(name, topic string) stream.SinkInfo {
+	return stream.SinkInfo{Name: name, Faults: o.faults(topic, forSink), Claim: o.claimPrefix() + topic}
+}
+
+// otherTopics are those that the job's other sinks publish in the same registry.
+func (o *options) otherTopics(ctx *stream.RuntimeContext, own string) (topics []string) {
+	for _, claim := range ctx.SinkClaims() {
+		if topic, ok := strings.CutPrefix(claim, o.claimPrefix()); ok && topic != own {
+			topics = append(topics, topic)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }
 
 // faults are what is wrong with a topic and the options of one end.

@@ -75,6 +75,13 @@ type Topic struct {
 	Reads []string `json:"reads,omitempty"`
 	// Since is when the job made the topic, in µs since 1970. CreateTopicNode fills it in.
 	Since int64 `json:"since,omitempty"`
+	// LeaseMillis is how long the topic stays the job's without a renewal, 0: until it is deleted. See LeaseRenewer.
+	LeaseMillis int64 `json:"lease-millis,omitempty"`
+	// Renewals counts the renewals of the lease.
+	Renewals int64 `json:"renewals,omitempty"`
+	// With are the other topics that the job publishes in this store. CreateTopicNode claims them in the same step as a
+	// new topic, with a Parallelism of 0, so that a job gets all of its topics or none.
+	With []string `json:"-"`
 }
 
 // RegisterRecord is one subtask of a publisher.

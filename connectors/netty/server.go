@@ -75,6 +75,7 @@ type serverConfig struct {
 	wake        func()    // makes the task look whether it may go on, and whether it may end
 	metrics     operator.MetricGroup
 
+	registry          string            // for the log
 	requestCheckpoint func(after int64) // nil: the job takes no checkpoints
 }
 
@@ -376,6 +377,10 @@ func (s *NettyServer) keepHouse(ctx context.Context) {
 				if len(x.connected) == 0 && now.Sub(x.away) > s.cfg.timeout {
 					s.giveUp(x, fmt.Sprintf("it has been away for more than %s (%s)", s.cfg.timeout, keyTimeout))
 				}
+			}
+			if s.waitFor > 0 && time.Duration(beats)*beat%warnEvery == warnAfter {
+				s.cfg.log.Warn("waiting for subscribers before publishing", "topic", s.cfg.topic, "awaited", s.waitFor,
+					"subscribed", len(s.subscribers), "registry", s.cfg.registry)
 			}
 			s.beatPressure()
 			s.trim()

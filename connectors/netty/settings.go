@@ -18,6 +18,7 @@ const (
 	keyMemory  = "nettyconnector.buffer.memory"
 	keyDisk    = "nettyconnector.buffer.disk"
 	keyTimeout = "nettyconnector.subscriber.timeout"
+	keyLease   = "nettyconnector.registerserver.lease"
 	keyMissing = "nettyconnector.subscriber.on-missing"
 )
 
@@ -27,6 +28,7 @@ type settings struct {
 	memory  int64
 	disk    int64
 	timeout time.Duration
+	lease   time.Duration
 	missing Missing
 	connect func(ctx context.Context, address string) (net.Conn, error) // nil: by TCP
 }
@@ -39,7 +41,7 @@ func memoryShare(limit int64, slots int) int64 {
 }
 
 func readSettings(ctx *stream.RuntimeContext) (*settings, error) {
-	s := &settings{all: ctx.Pipelines().Settings, connect: ctx.Pipelines().Dial, memory: memoryShare(debug.SetMemoryLimit(-1), ctx.Pipelines().Slots), disk: 10 << 30, timeout: time.Hour, missing: FailOnMissing}
+	s := &settings{all: ctx.Pipelines().Settings, connect: ctx.Pipelines().Dial, memory: memoryShare(debug.SetMemoryLimit(-1), ctx.Pipelines().Slots), disk: 10 << 30, timeout: time.Hour, lease: 30 * time.Second, missing: FailOnMissing}
 	for key, v := range map[string]*int64{keyMemory: &s.memory, keyDisk: &s.disk} {
 		if text := s.all[key]; text != "" {
 			n, err := strconv.ParseInt(text, 10, 64)
@@ -49,13 +51,16 @@ func readSettings(ctx *stream.RuntimeContext) (*settings, error) {
 			*v = n
 		}
 	}
-	if text := s.all[keyTimeout]; text != "" {
-		d, err := time.ParseDuration(text)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %q: want a duration such as 10m", keyTimeout, text)
+	for key, v := range map[string]*time.Duration{keyTimeout: &s.timeout, keyLease: &s.lease} {
+		if text := s.all[key]; text != "" {
+			d, err := time.ParseDuration(text)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %q: want a duration such as 10m", key, text)
+			}
+			*v = d
 		}
-		s.timeout = d
 	}
+	s.lease = max(s.lease, time.Second)
 	if text := s.all[keyMissing]; text != "" {
 		s.missing = Missing(text)
 		if f := s.missing.fault(); f != "" {

@@ -89,6 +89,12 @@ func simulate(t *testing.T, seed uint64) {
 	moved := false
 	for range 2 + w.draw(10) {
 		time.Sleep(time.Duration(w.draw(400)) * time.Millisecond)
+		if seed%4 == 1 && w.draw(3) == 0 {
+			w.outage(time.Duration(w.draw(3000)) * time.Millisecond)
+			if w.draw(2) == 0 { // the lease expires
+				forgetTopic(t, w.topics(), "topic-0")
+			}
+		}
 		switch w.draw(12) {
 		case 0, 1, 2, 3:
 			w.cut()
@@ -292,6 +298,7 @@ type simWorld struct {
 	jobs    []*simJob
 	missing netty.Option   // of all sources; nil: they need all records
 	name    string         // of all sources; "": each job has its own
+	log     *slog.Logger   // of all jobs; nil: none
 	tight   bool           // the buffers of sinks hold a few records
 	lazy    bool           // after the first few, checkpoints are taken on request only
 	over    chan struct{}  // closed when all jobs have ended
@@ -301,6 +308,7 @@ type simWorld struct {
 
 	mu        sync.Mutex
 	registry  operator.Registry
+	reachable time.Time // from when on the registry is
 	random    *rand.Rand
 	listeners map[string]*pipeListener
 	ports     int
@@ -370,7 +378,7 @@ func (w *simWorld) say(format string, args ...any) {
 
 func (j *simJob) logger() *slog.Logger {
 	if !*loud {
-		return slog.New(slog.DiscardHandler)
+		return cmp.Or(j.log, slog.New(slog.DiscardHandler))
 	}
 	return slog.New(slog.NewTextHandler(os.Stderr, nil)).With("job", j.index)
 }
@@ -562,7 +570,9 @@ func (w *simWorld) newJob(index int, reads []int, shape [][]int, d netty.Deliver
 	}
 	env := stream.NewEnv("job "+strconv.Itoa(index), nil)
 	env.Checkpointing(stream.Every(time.Second))
-	meet := netty.Register(func(*stream.RuntimeContext) netty.RegisterServerHandler { return netty.HandlerOf(w.topics()) })
+	meet := netty.Register(func(*stream.RuntimeContext) netty.RegisterServerHandler {
+		return netty.HandlerOf(unreliable{w.topics(), w})
+	})
 	var all []*stream.Stream[uint64]
 	if len(reads) == 0 {
 		all = append(all, stream.From(env, datagen.Generate(number, datagen.Count(simRecords), datagen.Rate(100))))
@@ -840,9 +850,11 @@ func (k *simTask) run(from *simCheckpoint, unsettled int64, attempt int) bool {
 				Attempt: core.ExecutionAttemptID{Attempt: attempt}, Log: k.job.logger(), Task: k, Checkpointing: true,
 				Pipelines: &operator.Pipelines{Registry: k.job.topics(), Listen: k.job.listen, Dial: k.job.dial},
 			}
+			settings := map[string]string{"nettyconnector.registerserver.lease": "2s"}
 			if k.job.tight {
-				ctx.Pipelines.Settings = map[string]string{"nettyconnector.buffer.memory": "1000", "nettyconnector.buffer.disk": "0"}
+				settings["nettyconnector.buffer.memory"], settings["nettyconnector.buffer.disk"] = "1000", "0"
 			}
+			ctx.Pipelines.Settings = settings
 			if from != nil {
 				state := from.state
 				if !publishes {

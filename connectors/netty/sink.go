@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
@@ -23,34 +22,28 @@ import (
 //
 // Each subtask is a server. A topic has one publisher at a time.
 func Sink[T any](topic string, opts ...Option) stream.Sink[T] {
-	return newSink[T](topic, "", nil, opts)
+	o := newOptions(opts)
+	return stream.DescribeSink(o.describe("Sink", topic), func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
+		return stream.RichSink(&NettySink[T]{topic: topic, o: o})(ctx)
+	})
 }
 
 // KeyedSink is Sink for records that have a key: all records of a key go to the same subtask of a subscriber, and in their order.
 func KeyedSink[T any, K comparable](topic string, key func(T) K, opts ...Option) stream.Sink[T] {
+	o := newOptions(opts)
+	info := o.describe("KeyedSink", topic)
 	hash, err := codec.HashFor[K]()
-	name := fmt.Sprintf("%T", *new(K))
-	return func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
-		if err != nil {
-			return nil, permanent("key of topic %q: %w", topic, err)
-		}
+	if err != nil {
+		info.Faults = append(info.Faults, fmt.Sprintf("key of topic %q: %v", topic, err))
+	}
+	return stream.DescribeSink(info, func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
 		groups := ctx.MaxParallelism()
 		group := func(v *T) uint32 {
 			k := key(*v)
 			return uint32(core.KeyGroup(hash(&k), groups))
 		}
-		return newSink(topic, name, group, opts)(ctx)
-	}
-}
-
-func newSink[T any](topic, key string, group func(*T) uint32, opts []Option) stream.Sink[T] {
-	o := newOptions(opts)
-	return func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
-		if f := o.faults(topic, forSink); len(f) > 0 {
-			return nil, stream.Permanent(errors.New(strings.Join(f, "; ")))
-		}
-		return stream.RichSink(&NettySink[T]{topic: topic, o: o, key: key, group: group})(ctx)
-	}
+		return stream.RichSink(&NettySink[T]{topic: topic, o: o, key: fmt.Sprintf("%T", *new(K)), group: group})(ctx)
+	})
 }
 
 // NettySink is the sink operator in one subtask (S-008, S-020). Its methods run on the task's goroutine.
@@ -63,7 +56,7 @@ type NettySink[T any] struct {
 	ctx      *stream.RuntimeContext
 	delivery Delivery
 	handler  RegisterServerHandler
-	record   RegisterRecord
+	entry    *registration
 	server   *NettyServer
 	remove   func() // from the sinks of this process
 	codec    codec.Codec[T]
@@ -132,7 +125,7 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 	}()
 	s.handler = s.o.register(ctx)
 	if err := s.handler.Start(ctx.Context(), conf.all); err != nil {
-		return fmt.Errorf("connect to the registry of topics: %w", err)
+		return fmt.Errorf("connect to the registry of topics: %w", classify(err))
 	}
 	defer func() {
 		if err != nil { // nobody closes what did not open
@@ -147,7 +140,7 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 	if listener, err = encrypt(listener, secret); err != nil {
 		return fmt.Errorf("topic %q: %w", s.topic, err)
 	}
-	registered, err := s.register(host, port, secret, before.journals[0].id.Era, described)
+	registered, err := s.register(host, port, secret, before.journals[0].id.Era, described, conf.lease)
 	if err != nil {
 		return errors.Join(err, listener.Close())
 	}
@@ -172,8 +165,10 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 		schema: described, listener: listener, log: ctx.Log(), memory: conf.memory, disk: conf.disk, timeout: conf.timeout, onSlow: s.o.onSlow,
 		keepBytes: s.o.keepBytes, keepFor: s.o.keepFor, waitFor: wait, patience: patience, wake: func() { ctx.Run(func() {}) },
 		metrics: ctx.Metrics().Group("pipeline", "").Group("topic", s.topic), requestCheckpoint: requestCheckpoint,
+		registry: registryName(s.handler),
 	}, before.journals, before.subscribers)
 	s.remove = ctx.Pipelines().Sinks.Add(s.topic, s.server.dismiss)
+	s.entry.keep(ctx)
 	ctx.Throttle(s.server.throttled.Load)
 	ctx.PauseSources(s.server.stalled.Load)
 	s.begin()
@@ -181,11 +176,12 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 }
 
 // register says where the server is. What it returns is greater for each later attempt, also for one of another job or in another registry.
-func (s *NettySink[T]) register(host string, port int, secret []byte, era int64, schema []byte) (int64, error) {
+func (s *NettySink[T]) register(host string, port int, secret []byte, era int64, schema []byte, lease time.Duration) (int64, error) {
 	ctx := s.ctx
 	topic := Topic{
 		Name: s.topic, Job: ctx.JobID(), JobName: ctx.JobName(), Parallelism: ctx.Parallelism(), Era: era, Groups: ctx.MaxParallelism(),
 		Key: s.key, Delivery: string(s.delivery), OnSlow: string(s.o.onSlow), Schema: schema, Secret: secret, Reads: ctx.Pipelines().Reads,
+		With: s.o.otherTopics(ctx, s.topic),
 	}
 	if run := ctx.Attachments(attachment); len(run) > 0 && ctx.RestoredParallelism() == ctx.Parallelism() {
 		for n := range ctx.Parallelism() { // who had not ended has one
@@ -194,40 +190,16 @@ func (s *NettySink[T]) register(host string, port int, secret []byte, era int64,
 			}
 		}
 	}
-	s.record = RegisterRecord{
+	if _, ok := s.handler.(LeaseRenewer); ok {
+		topic.LeaseMillis = lease.Milliseconds()
+	}
+	s.entry = &registration{handler: s.handler, topic: topic, log: ctx.Log(), record: RegisterRecord{
 		Job: ctx.JobID(), Subtask: ctx.SubtaskIndex(), Parallelism: ctx.Parallelism(), Host: host, Port: port, Attempt: ctx.AttemptOrder(),
-	}
-	last, conf, name, record := s.o.register(ctx), ctx.Pipelines().Settings, s.topic, s.record // the task is not kept in memory until the end of the job
-	for tries := 1; ; tries++ {
-		if err := s.handler.CreateTopicNode(ctx.Context(), topic); err != nil {
-			return 0, fmt.Errorf("publish topic %q: %w", s.topic, err)
-		}
-		ctx.Pipelines().Sinks.AtEnd(subtaskPath(name, record.Subtask), func(end context.Context) error { return withdraw(end, last, conf, name, record) })
-		generation, err := s.handler.Register(ctx.Context(), s.topic, s.record)
-		if core.KindOf(err) == core.NotFound && tries < 10 {
-			continue // all had ended, and the topic went with them: this one begins again
-		}
-		if err != nil {
-			return 0, fmt.Errorf("register subtask %d of topic %q: %w", ctx.SubtaskIndex(), s.topic, err)
-		}
-		now, _, err := s.handler.Query(ctx.Context(), s.topic)
-		if err != nil {
-			return 0, fmt.Errorf("read topic %q: %w", s.topic, err)
-		}
-		return now.Since + generation, nil
-	}
-}
-
-// withdraw says by a new handler that the job of a subtask is over.
-func withdraw(ctx context.Context, h RegisterServerHandler, c Configuration, topic string, r RegisterRecord) error {
-	err := h.Start(ctx, c)
-	if err == nil {
-		err = errors.Join(h.Withdraw(ctx, topic, r), h.Shutdown())
-	}
-	if err != nil {
-		return fmt.Errorf("withdraw subtask %d of topic %q: %w", r.Subtask, topic, err)
-	}
-	return nil
+	}}
+	return s.entry.open(ctx.Context(), func(name string, r RegisterRecord) {
+		last, conf := s.o.register(ctx), ctx.Pipelines().Settings // the task is not kept in memory until the end of the job
+		ctx.Pipelines().Sinks.AtEnd(subtaskPath(name, r.Subtask), func(end context.Context) error { return withdraw(end, last, conf, name, r) })
+	})
 }
 
 // begin makes room for the next frame.
@@ -410,18 +382,14 @@ func (s *NettySink[T]) Unfinished() bool {
 func (s *NettySink[T]) Close() error {
 	over := s.over || s.ended && s.server.finished() // who comes just now finds that it has ended
 	s.remove()
+	s.entry.close()
 	s.server.close()
 	var err error
 	if over && s.ctx.Context().Err() == nil {
-		// First this subtask, then the topic, if it is the last one (S-042).
 		j := s.server.journals[0]
-		s.record.End = &StreamEnd{First: j.generations[0].ID, Generation: s.server.cfg.generation, Number: j.last()}
-		err = s.handler.Unregister(s.ctx.Context(), s.topic, s.record)
+		err = s.entry.end(s.ctx.Context(), &StreamEnd{First: j.generations[0].ID, Generation: s.server.cfg.generation, Number: j.last()})
 		if err == nil {
-			err = s.handler.DeleteTopicNode(s.ctx.Context(), s.topic, s.ctx.JobID())
-		}
-		if err == nil {
-			s.ctx.Pipelines().Sinks.AtEnd(subtaskPath(s.topic, s.record.Subtask), nil)
+			s.ctx.Pipelines().Sinks.AtEnd(subtaskPath(s.topic, s.ctx.SubtaskIndex()), nil)
 		}
 	}
 	return errors.Join(err, s.handler.Shutdown())

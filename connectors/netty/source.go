@@ -151,12 +151,13 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 	if err != nil {
 		return nil, stream.Permanent(err)
 	}
-	s.handler = ReadOnly(o.register(ctx))
+	registry := o.register(ctx)
+	s.handler = ReadOnly(registry)
 	run, stop := context.WithCancel(ctx.Context())
 	s.stop = stop
 	if err := s.handler.Start(run, conf.all); err != nil {
 		stop()
-		return nil, fmt.Errorf("connect to the registry of topics: %w", err)
+		return nil, fmt.Errorf("connect to the registry of topics: %w", classify(err))
 	}
 	s.in = &inbox{
 		hello: hello{Topic: topic, Name: name, Job: ctx.JobID(), JobName: ctx.JobName(), Subtask: ctx.SubtaskIndex(), Parallelism: ctx.Parallelism(),
@@ -167,6 +168,9 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 	}
 	if s.delivery.keeps() && s.delivery != ExactlyOnceCommitted && ctx.SubtaskIndex() == 0 { // that one hears of a checkpoint only when it is complete
 		s.in.began = ctx.UpstreamCheckpoint
+	}
+	if _, leased := registry.(LeaseRenewer); leased {
+		s.in.grace = 2 * conf.lease / renewalsPerLease
 	}
 	s.in.review = func() {
 		ctx.Run(func() {
@@ -194,6 +198,7 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 	s.metrics()
 	s.in.begins()                         // until watch has looked
 	s.running.Go(func() { s.watch(run) }) // ends with run
+	s.running.Go(func() { s.in.warnWhileWaiting(run, registry) })
 	return s, nil
 }
 
@@ -267,6 +272,7 @@ func (s *NettySource[T]) watch(ctx context.Context) {
 	looked := sync.OnceFunc(s.in.ends)
 	err := s.handler.Watch(ctx, s.topic, func(p Publisher, ok bool) {
 		defer looked()
+		ok = ok && p.Parallelism > 0 // else it is only claimed
 		if s.in.topic(&p, ok); !ok {
 			return // it may come back; clients go on trying
 		}
@@ -320,7 +326,7 @@ func (s *NettySource[T]) watch(ctx context.Context) {
 		}
 	})
 	if err != nil && ctx.Err() == nil {
-		s.in.fail(fmt.Errorf("watch topic %q: %w", s.topic, err))
+		s.in.fail(fmt.Errorf("watch topic %q: %w", s.topic, classify(err)))
 	}
 }
 
@@ -749,8 +755,8 @@ func (s *NettySource[T]) finish() stream.Status {
 			h.signal()
 		}
 	}
-	if !s.in.left() && s.ctx.Now().Before(s.leaving) {
-		return stream.IdleUntil(s.leaving)
+	if now := s.ctx.Now(); !s.in.left() && now.Before(s.leaving) {
+		return stream.IdleUntil(now.Add(beat))
 	}
 	return stream.End
 }

@@ -130,6 +130,7 @@ func (s *NettyServer) subscribe(h *NettyServerHandler) (welcome, error) {
 	s.handlers = append(slices.Clone(s.handlers), h)
 	if s.waitFor > 0 && len(s.subscribers) >= s.waitFor && !slices.ContainsFunc(slices.Collect(maps.Values(s.subscribers)), func(x *subscriber) bool { return len(x.connected) < x.Parallelism }) {
 		s.waitFor = 0
+		s.cfg.log.Info("the awaited subscribers have connected", "topic", s.cfg.topic)
 		s.signalAll()
 		s.measure()
 	}

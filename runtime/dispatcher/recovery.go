@@ -77,6 +77,7 @@ func (d *Dispatcher) recover() {
 			d.recoverOperation(e)
 		}
 		close(d.recovered)
+		rpc.Await(d.endpoint, d.expireLeases, func(struct{}, error) {}) // it ends with the endpoint
 	})
 }
 

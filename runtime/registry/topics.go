@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -17,6 +18,8 @@ import (
 
 // maxTopicValue bounds an entry of a topic: schemas are the largest things in them.
 const maxTopicValue = 256 << 10
+
+const maxTopicLease = 24 * time.Hour
 
 // TopicOwner returns the job that a topic belongs to: its value is a JSON object that says so in "job".
 func TopicOwner(value []byte) (core.JobID, error) {
@@ -30,6 +33,15 @@ func TopicOwner(value []byte) (core.JobID, error) {
 	return v.Job, err
 }
 
+// TopicLease returns for how long a topic outlives its last change, 0 if the entry has no lease.
+func TopicLease(value []byte) time.Duration {
+	var v struct {
+		Millis int64 `json:"lease-millis"`
+	}
+	_ = json.Unmarshal(value, &v) // what cannot be read has none
+	return time.Duration(min(max(v.Millis, 0), maxTopicLease.Milliseconds())) * time.Millisecond
+}
+
 // Topics is a registry as the programs of one job reach it: they read what there is of job pipelines, and write on behalf of that
 // job as long as it has not ended. So what the Dispatcher deletes after the end of a job does not come back, whatever still runs somewhere.
 //
@@ -39,6 +51,9 @@ type Topics struct {
 	Registry
 	Namespace string // of topics, as in TopicKey
 	Job       core.JobID
+	// Remote says that the job runs on another cluster. It must lease its topics, and may delete those of other remote
+	// jobs, whose leases it has seen expire.
+	Remote bool
 }
 
 // Read implements Registry.
@@ -64,6 +79,9 @@ func (t *Topics) Commit(ctx context.Context, cmd *pb.RegistryCommand) (int64, er
 	}
 	if err := t.mayCommit(ctx, cmd); err != nil {
 		return 0, err
+	}
+	if t.Remote {
+		return t.Registry.Commit(ctx, cmd)
 	}
 	cmd = proto.CloneOf(cmd)
 	checks := cmd.GetChecks()
@@ -124,7 +142,11 @@ func (t *Topics) mayCommit(ctx context.Context, cmd *pb.RegistryCommand) error {
 		case subtask == "" && op.GetDelete() != nil:
 			return t.refuse("delete", "topic %q with what is below it", name)
 		}
-		if _, puts := op.GetChange().(*pb.RegistryOperation_Put); puts && subtask == "" {
+		_, puts := op.GetChange().(*pb.RegistryOperation_Put)
+		if puts && subtask == "" {
+			if t.Remote && TopicLease(op.GetPut()) == 0 {
+				return t.refuse("publish", "topic %q without a lease", name)
+			}
 			if owner, err := TopicOwner(op.GetPut()); err != nil || owner != t.Job {
 				return t.refuse("publish", "topic %q for another job than itself", name)
 			}
@@ -132,17 +154,17 @@ func (t *Topics) mayCommit(ctx context.Context, cmd *pb.RegistryCommand) error {
 		if revision == 0 || owned[name] {
 			continue
 		}
-		if err := t.owns(ctx, topic, revision); err != nil {
+		if err := t.owns(ctx, topic, revision, puts); err != nil {
 			return err
 		}
-		owned[name] = true
+		owned[name] = puts || !t.Remote
 	}
 	return nil
 }
 
 // owns returns an error unless a topic is the job's at a revision. One that has changed since is left to the check: a command that is
 // repeated shall have the answer of the first time.
-func (t *Topics) owns(ctx context.Context, topic *pb.RegistryKey, revision int64) error {
+func (t *Topics) owns(ctx context.Context, topic *pb.RegistryKey, revision int64, puts bool) error {
 	now, latest, err := t.Registry.Read(ctx, &pb.ReadEntriesRequest{Kind: topic.GetKind(), Name: topic.GetName()})
 	if err != nil {
 		return err
@@ -153,7 +175,12 @@ func (t *Topics) owns(ctx context.Context, topic *pb.RegistryKey, revision int64
 	if len(now) == 0 || now[0].GetRevision() != revision {
 		return nil
 	}
-	if owner, err := TopicOwner(now[0].GetValue()); err != nil || owner != t.Job {
+	owner, err := TopicOwner(now[0].GetValue())
+	allowed := err == nil && owner == t.Job
+	if t.Remote {
+		allowed = TopicLease(now[0].GetValue()) > 0 && (allowed || !puts)
+	}
+	if !allowed {
 		return t.refuse("change", "topic %q, which belongs to job %s", topic.GetName(), owner)
 	}
 	return nil

@@ -17,6 +17,9 @@ import (
 func pipelines(cfg *HostConfig, set *settings) *operator.Pipelines {
 	p := operator.LocalPipelines()
 	p.Settings, p.Insecure, p.Reads, p.Slots = set.pipelines, set.insecure, cfg.Submitted.Reads(), cfg.Slots
+	if address := cfg.Submitted.Program.Settings[conf.NettyConnectorRegistryAddress.Key]; address != "" {
+		p.Settings[conf.NettyConnectorRegistryAddress.Key] = address
+	}
 	if cfg.Registry != nil {
 		p.Registry = Topics(cfg.Registry, set.pipelines[conf.NettyConnectorTopicStorage.Key])
 	}

@@ -28,10 +28,7 @@ const limit = 5 * time.Minute
 // Run runs the suite. Each call of open returns a handler that was started, as one more subtask of a job has it: all see the same store,
 // which has no topics yet whose names begin with "registertest".
 func Run(t *testing.T, open func(t *testing.T, job core.JobID) netty.RegisterServerHandler) {
-	for _, c := range []struct {
-		name string
-		test func(s *suite)
-	}{
+	run(t, open, []testCase{
 		{"S-016, S-029 a publisher is found", (*suite).found},
 		{"S-041 one publisher", (*suite).onePublisher},
 		{"generations rise", (*suite).generations},
@@ -44,7 +41,16 @@ func Run(t *testing.T, open func(t *testing.T, job core.JobID) netty.RegisterSer
 		{"S-064 subscribers only read", (*suite).readOnly},
 		{"no job reads what it writes", (*suite).cycles},
 		{"no name but a name", (*suite).names},
-	} {
+	})
+}
+
+type testCase struct {
+	name string
+	test func(s *suite)
+}
+
+func run(t *testing.T, open func(t *testing.T, job core.JobID) netty.RegisterServerHandler, cases []testCase) {
+	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*limit)
 			defer cancel()

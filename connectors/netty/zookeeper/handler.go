@@ -31,7 +31,7 @@ const (
 	warnAfter        = 3 * time.Second // without an answer from any server
 )
 
-// ZookeeperRegisterServerHandler makes the handler of a subtask (S-035).
+// ZookeeperRegisterServerHandler makes the handler of a subtask.
 func ZookeeperRegisterServerHandler(ctx *stream.RuntimeContext) netty.RegisterServerHandler {
 	return &handler{log: ctx.Log()}
 }
@@ -41,6 +41,7 @@ type handler struct {
 	netty.RegisterServerHandler // from Start on
 	log                         *slog.Logger
 	store                       *store
+	quorum                      string
 }
 
 // Start implements netty.RegisterServerHandler: it returns when a server has answered.
@@ -80,7 +81,7 @@ func (h *handler) Start(ctx context.Context, c netty.Configuration) error {
 	if err != nil {
 		return core.E(op, core.Invalid, quorum, err)
 	}
-	h.store, h.RegisterServerHandler = s, netty.HandlerOf(s)
+	h.store, h.quorum, h.RegisterServerHandler = s, quorum, netty.HandlerOf(s)
 	slow := time.AfterFunc(warnAfter, func() {
 		h.log.Warn("waiting for ZooKeeper", "quorum", quorum, "cause", s.dialer.lastFailure())
 	})
@@ -96,6 +97,13 @@ func (h *handler) Start(ctx context.Context, c netty.Configuration) error {
 	}
 	return nil
 }
+
+// Renew implements netty.LeaseRenewer. Ephemeral nodes would not do: a topic outlives the tasks that have created it.
+func (h *handler) Renew(ctx context.Context, topic string, job core.JobID) error {
+	return h.RegisterServerHandler.(netty.LeaseRenewer).Renew(ctx, topic, job)
+}
+
+func (h *handler) String() string { return "ZooKeeper at " + h.quorum }
 
 // Shutdown implements netty.RegisterServerHandler.
 func (h *handler) Shutdown() error {

@@ -65,7 +65,9 @@ func started(t *testing.T, c netty.Configuration) netty.RegisterServerHandler {
 // S-026 to S-043, S-064 in a real ZooKeeper.
 func TestS035_ZookeeperRegisterServerHandler(t *testing.T) {
 	c := netty.Configuration{keyQuorum: server(t, "start")}
-	registertest.Run(t, func(t *testing.T, _ core.JobID) netty.RegisterServerHandler { return started(t, c) })
+	open := func(t *testing.T, _ core.JobID) netty.RegisterServerHandler { return started(t, c) }
+	registertest.Run(t, open)
+	registertest.RunLeases(t, open)
 }
 
 // What a server held when it was killed is there again, and a watch goes on (R-52: the topic stays its publisher's).

@@ -1,0 +1,70 @@
+package netty
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/sharedregistry"
+)
+
+// sharedHandler keeps topics in the registry of another cluster.
+type sharedHandler struct {
+	handler // from Start on
+	job     core.JobID
+	client  *sharedregistry.Client
+}
+
+// Start implements RegisterServerHandler.
+func (h *sharedHandler) Start(_ context.Context, c Configuration) (err error) {
+	if h.client, err = sharedregistry.Open(c); err != nil {
+		return stream.Permanent(err)
+	}
+	h.registry = h.client.For(h.job)
+	return nil
+}
+
+// Shutdown implements RegisterServerHandler.
+func (h *sharedHandler) Shutdown() error {
+	if h.client != nil {
+		h.client.Close()
+	}
+	return nil
+}
+
+func (h *sharedHandler) String() string { return h.client.String() }
+
+// registryName tells people which registry a handler asks.
+func registryName(h RegisterServerHandler) string {
+	if named, ok := h.(fmt.Stringer); ok {
+		return named.String()
+	}
+	return "the one given to netty.Register"
+}
+
+// warnAfter is how long a job waits for the registry or for another job before it logs that.
+const warnAfter = 3 * beat
+
+// warnWhileWaiting logs which registry a source has asked, for as long as it knows no publisher.
+func (in *inbox) warnWhileWaiting(ctx context.Context, registry RegisterServerHandler) {
+	tick := time.NewTicker(beat)
+	defer tick.Stop()
+	var waited time.Duration
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		in.mu.Lock()
+		waiting := in.waiting()
+		in.mu.Unlock()
+		if waited += beat; !waiting {
+			waited = 0
+		} else if waited%warnEvery == warnAfter {
+			in.log.Warn("waiting for a publisher of the topic", "topic", in.hello.Topic, "registry", registryName(registry))
+		}
+	}
+}

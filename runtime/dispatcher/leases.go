@@ -1,0 +1,87 @@
+package dispatcher
+
+import (
+	"context"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/retry"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/registry"
+)
+
+const (
+	leaseScanPause = time.Second // between two scans of all topics
+	leaseIdleWait  = time.Hour
+)
+
+// sighting is a revision of a topic entry, and when its lease ends by this leader's clock; zero: it has none.
+type sighting struct {
+	revision int64
+	expires  time.Time
+}
+
+// expireLeases deletes the topics of other clusters that are not renewed, until ctx ends. Each leader counts from its
+// own first sighting, so clocks need not agree, and time without a leader costs no publisher its lease.
+func (d *Dispatcher) expireLeases(ctx context.Context) (struct{}, error) {
+	const kind = pb.RegistryKind_REGISTRY_KIND_TOPIC
+	var seen map[string]sighting
+	for {
+		entries, revision, err := d.ledger.Read(ctx, &pb.ReadEntriesRequest{Kind: kind, Stale: true})
+		if err == nil {
+			var wait time.Duration
+			seen, wait = d.scanLeases(ctx, entries, seen)
+			_, _ = d.ledger.Watch(ctx, &pb.WatchEntriesRequest{Kind: kind, After: revision, WaitMillis: wait.Milliseconds()})
+		}
+		if err := retry.Sleep(ctx, leaseScanPause); err != nil {
+			return struct{}{}, err
+		}
+	}
+}
+
+// scanLeases deletes what has expired, and returns what it has seen and the time until the next expiry.
+func (d *Dispatcher) scanLeases(ctx context.Context, entries []*pb.RegistryEntry, before map[string]sighting) (map[string]sighting, time.Duration) {
+	seen, now, wait := make(map[string]sighting, len(entries)), time.Now(), leaseIdleWait
+	for _, e := range entries {
+		s := before[e.GetKey().GetName()]
+		if s.revision != e.GetRevision() {
+			s = sighting{revision: e.GetRevision()}
+			if lease := registry.TopicLease(e.GetValue()); lease > 0 {
+				s.expires = now.Add(lease)
+			}
+		}
+		seen[e.GetKey().GetName()] = s
+		if s.expires.IsZero() {
+			continue
+		}
+		if wait = min(wait, max(s.expires.Sub(now), 0)); !now.Before(s.expires) {
+			d.deleteExpired(ctx, e, entries)
+		}
+	}
+	return seen, wait
+}
+
+// deleteExpired deletes a topic and its subtasks, unless it is renewed first.
+func (d *Dispatcher) deleteExpired(ctx context.Context, topic *pb.RegistryEntry, all []*pb.RegistryEntry) {
+	name := topic.GetKey().GetName()
+	var gone []*pb.RegistryOperation
+	for _, e := range all {
+		if path.Dir(e.GetKey().GetName()) == name {
+			gone = append(gone, registry.Delete(e.GetKey()))
+		}
+	}
+	for some := range slices.Chunk(append(gone, registry.DeleteIfEmpty(topic.GetKey())), topicsAtOnce) {
+		cmd := registry.NewCommand(d.ledger.epoch)
+		cmd.Checks, cmd.Operations = []*pb.RegistryCheck{registry.Unchanged(topic.GetKey(), topic.GetRevision())}, some
+		if _, err := d.ledger.commit(ctx, cmd, nil); err != nil {
+			if core.KindOf(err) != core.Conflict && ctx.Err() == nil {
+				d.log.Warn("an expired topic was not deleted", "topic", path.Base(name), "error", err)
+			}
+			return
+		}
+	}
+	owner, _ := registry.TopicOwner(topic.GetValue()) // for the log only
+	d.log.Warn("topic deleted: its publisher did not renew the lease", "topic", path.Base(name), logJob, owner)
+}
