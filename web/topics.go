@@ -46,15 +46,11 @@ func (s *Server) topic(ctx context.Context, q *query) (any, error) {
 // forgetSubscriber has the publisher of a topic drop what it keeps for a subscriber whose job will not come back.
 func (s *Server) forgetSubscriber(ctx context.Context, q *query) (any, error) {
 	name, subscriber := q.params["topic"], q.params["subscriber"]
-	found, err := s.topic(ctx, q)
+	jobs, err := s.summaries(ctx)
 	if err != nil {
 		return nil, err
 	}
-	t := found.(rest.Topic)
-	if t.Job == (core.JobID{}) {
-		return nil, status(http.StatusConflict, "Nobody publishes topic %s: nothing is kept for its subscribers.", show(name))
-	}
-	jobs, err := s.summaries(ctx)
+	t, err := s.publishedHere(ctx, q, jobs)
 	if err != nil {
 		return nil, err
 	}
@@ -104,6 +100,32 @@ func (s *Server) forgetSubscriber(ctx context.Context, q *query) (any, error) {
 		return nil, status(http.StatusNotFound, "Topic %s has no subscriber %s.", show(name), show(subscriber))
 	}
 	return struct{}{}, nil
+}
+
+// publishedHere returns a topic whose publisher is one of this cluster's jobs. If it is in another registry, the job's
+// metrics reveal it.
+func (s *Server) publishedHere(ctx context.Context, q *query, jobs []scheduler.JobSummary) (rest.Topic, error) {
+	name := q.params["topic"]
+	found, err := s.topic(ctx, q)
+	t, _ := found.(rest.Topic)
+	if t.Job != (core.JobID{}) {
+		if !slices.ContainsFunc(jobs, func(j scheduler.JobSummary) bool { return j.ID == t.Job }) {
+			err = status(http.StatusConflict, "Job %s publishes topic %s on another cluster: send this request there.", t.Job, show(name))
+		}
+		return t, err
+	}
+	for _, j := range jobs {
+		if !j.Status.Terminal() {
+			elsewhere := rest.Topic{Name: name, Job: j.ID}
+			if s.fetcher.get(ctx, j.ID).addTo(&elsewhere, nil); len(elsewhere.Subscribers) > 0 {
+				return elsewhere, nil
+			}
+		}
+	}
+	if err == nil {
+		err = status(http.StatusConflict, "Nobody publishes topic %s: nothing is kept for its subscribers.", show(name))
+	}
+	return t, err
 }
 
 // topicsAtOnce is of how many topics TaskManagers are asked at a time.

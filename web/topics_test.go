@@ -131,6 +131,13 @@ func TestSubscribersAreForgotten(t *testing.T) {
 			t.Error("the publisher was told to forget a subscriber whose job runs")
 		}
 	}
+
+	if err := h.Withdraw(t.Context(), "orders", netty.RegisterRecord{Job: runningID}); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.client.ForgetSubscriber(t.Context(), "orders", "shop/gone"); err != nil {
+		t.Errorf("of a topic in another registry: %v", err)
+	}
 }
 
 // A TaskManager that hangs keeps the list of topics for as long as any other answer, however many jobs publish.
