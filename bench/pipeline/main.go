@@ -9,7 +9,12 @@
 //
 //	pipeline failover KILLS DELIVERY...
 //
-// DELIVERY is that of package netty, CHECKPOINTS the interval of both jobs. They find each other through files in the folder MEET. PROFILE is a
+// Or it drains a backlog through small buffers, and compares the rate with that of large ones (see backlog.go):
+//
+//	pipeline backlog [-memory MIB] [-disk MIB] [-factor N] [-interval D] [DELIVERY...]
+//
+// DELIVERY is that of package netty, CHECKPOINTS the interval of both jobs. They find each other through files in the folder MEET, or
+// without it in the registry that FLINKGO_NETTYCONNECTOR_REGISTERSERVER_ADDRESS names. PROFILE is a
 // path to write CPU profiles to.
 package main
 
@@ -46,9 +51,9 @@ func (r *Record) stamp(due int64, number uint64, flag byte) {
 }
 
 func main() {
-	run := map[string]func() error{"send": send, "recv": receive, "failover": failover, "publish": publish, "subscribe": subscribe, bystander: standBy}
+	run := map[string]func() error{"send": send, "recv": receive, "failover": failover, "backlog": backlog, "publish": publish, "subscribe": subscribe, bystander: standBy}
 	if len(os.Args) < 2 || run[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: pipeline send|recv|failover")
+		fmt.Fprintln(os.Stderr, "usage: pipeline send|recv|failover|backlog")
 		os.Exit(2)
 	}
 	if path := os.Getenv("PROFILE"); path != "" {
@@ -78,7 +83,10 @@ func configure(env *stream.Env) []netty.Option {
 	if every, err := time.ParseDuration(os.Getenv("CHECKPOINTS")); err == nil && every > 0 {
 		env.Checkpointing(stream.Every(every))
 	}
-	options := []netty.Option{netty.Register(meet)}
+	var options []netty.Option
+	if os.Getenv("MEET") != "" {
+		options = append(options, netty.Register(meet))
+	}
 	if d := os.Getenv("DELIVERY"); d != "" {
 		options = append(options, netty.Deliver(netty.Delivery(d)))
 	}
