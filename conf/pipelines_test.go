@@ -20,6 +20,7 @@ func TestPipelines(t *testing.T) {
 		"nettyconnector.subscriber.on-missing":                    "error",
 		"nettyconnector.message.delimiter":                        "$_",
 		"nettyconnector.own.store":                                "here",
+		"nettyconnector.registerserver.lease":                     "30s",
 		"nettyconnector.registerserver.zookeeper.session-timeout": "1m0s",
 	}
 	if got := c.Pipelines(); !maps.Equal(got, want) {
