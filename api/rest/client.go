@@ -459,7 +459,7 @@ func notHTTP(err error) bool {
 		strings.Contains(s, "readLoopPeekFailLocked: %!w(<nil>)") // it spoke before it was asked
 }
 
-// explain says in one line why there was no answer (B-06).
+// explain says in one line why there was no answer.
 func (c *Client) explain(ctx context.Context, r request, err, cause error) error {
 	if err == nil {
 		return nil

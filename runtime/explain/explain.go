@@ -145,7 +145,8 @@ func Findings(f *Facts) []Finding {
 	}
 	var all []Finding
 	for _, check := range []func(*Facts) (Finding, bool){
-		publisher, pipelineBuffer, dropping, failedCheckpoint, bottleneck, exchange, eventTime, lagging, stuck, slowCheckpoint,
+		publisher, pipelineBuffer, dropping, failedCheckpoint, bottleneck, exchange, eventTime, stuck, slowCheckpoint,
+		lagging, // a symptom of the others
 	} {
 		if found, ok := check(f); ok {
 			all = append(all, found)
