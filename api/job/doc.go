@@ -1,19 +1,17 @@
-// Package job runs a program: it turns what the program built into a JobGraph and brings it to where it shall run.
+// Package job runs a program: it translates what the program built into a JobGraph and executes or submits it.
 //
-// The binary of a program is client, embedded cluster and worker in one, and this package decides which by its
-// environment (S-145, S-166):
+// A program's binary is client, embedded cluster and worker in one. FLINKGO_ROLE selects which:
 //
-//   - FLINKGO_ROLE unset: the job runs here, in an embedded cluster of this process;
+//   - unset: the job runs in an embedded cluster in this process;
 //   - submit: the binary and the graph go to the JobManager at FLINKGO_REST, and this process follows the job;
-//   - plan: the JobGraph goes to file descriptor 3 and the process ends;
-//   - worker: a TaskManager started this process to run subtasks of a job; Execute becomes the task loop.
+//   - plan: the JobGraph is written to file descriptor 3 and the process exits;
+//   - worker: a TaskManager started this process to run subtasks, and Execute does not return.
 //
-// FLINKGO_SETTINGS, a JSON object of configuration keys, and the file in FLINK_CONF_DIR set what the program leaves
-// open; flags belong to the program alone.
+// Settings that the program leaves open come from FLINKGO_SETTINGS, a JSON object of configuration keys, from the
+// environment and from the file in FLINK_CONF_DIR. Command-line flags belong to the program.
 //
-// All of a program before Execute is its pre-flight phase (S-143): it runs in the client and again in each worker,
-// and has to build the same graph each time.
+// Everything before Execute runs in the client and again in each worker, and must build the same graph each time. See
+// [Main] and [ReadFile].
 //
-// Execute may be called from any goroutine, once per process in every role but the embedded one. It is the only
-// package of the API that reaches the runtime. Read job.go first.
+// Execute may be called from any goroutine, and only once per process except in embedded mode.
 package job

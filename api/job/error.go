@@ -7,14 +7,14 @@ import (
 	"github.com/flink-go/flink-go/core"
 )
 
-// InvocationError says that a job could not be started: the program has faults, or no cluster took it (S-174).
+// InvocationError says that a job could not be started: the program is invalid, or no cluster accepted it.
 type InvocationError struct{ Err error }
 
 func (e *InvocationError) Error() string { return e.Err.Error() }
 
 func (e *InvocationError) Unwrap() error { return e.Err }
 
-// ExecutionError says that a job was started and did not finish (S-176, S-188). It wraps the cause.
+// ExecutionError says that a job was started and did not finish. It wraps the cause.
 type ExecutionError struct {
 	JobID  core.JobID
 	Status core.JobStatus // FAILED or CANCELED; SUSPENDED: how it ended is not known
@@ -43,7 +43,7 @@ const (
 	ExitInterrupted = 130 // the user interrupted
 )
 
-// ExitCode returns the exit code for what Execute returned.
+// ExitCode returns the exit code for an error of Execute.
 func ExitCode(err error) int {
 	switch {
 	case err == nil, errors.Is(err, ErrStopped):

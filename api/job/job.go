@@ -27,11 +27,11 @@ func Main(name string, build func(env *stream.Env), options ...Option) {
 	os.Exit(ExitCode(err))
 }
 
-// Execute runs the program that build describes and returns its result when the job has ended, for programs that go
-// on after their job. See Main for what build must be.
+// Execute runs the program that build describes and returns its result when the job has ended, for programs that
+// continue after their job. See Main for what build must be.
 //
-// In a worker and in plan mode Execute does not return. A program that was submitted may call it once; one that runs
-// by itself may run one job after the other.
+// In a worker and in plan mode Execute does not return. A submitted program may call it once; an embedded one may
+// run several jobs.
 //
 // While a job runs Execute takes SIGINT and SIGTERM. In an embedded cluster the first cancels the job and the second
 // ends the process. A client that is attached to a cluster asks whether to cancel the job if it can, else leaves it

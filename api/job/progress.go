@@ -58,7 +58,7 @@ func (p *progress) update(now rest.Progress) {
 	p.print(line, state)
 }
 
-// failureLine is the first line of a failure, fit for a terminal whatever user code put into it (SEC-20).
+// failureLine is the first line of a failure, fit for a terminal whatever user code put into it.
 func failureLine(s string) string {
 	s, _, _ = strings.Cut(s, "\n")
 	return strings.Map(func(r rune) rune {
@@ -69,7 +69,7 @@ func failureLine(s string) string {
 	}, s)
 }
 
-// lost says that nothing is known since the last look (P-6).
+// lost says that nothing is known since the last look.
 func (p *progress) lost(cause error) {
 	if p.silent.IsZero() {
 		p.silent = time.Now()

@@ -8,7 +8,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 )
 
-// Result is what a job leaves behind when it ends (S-175).
+// Result is the outcome of a finished job.
 type Result struct {
 	JobID        core.JobID
 	Status       core.JobStatus // FINISHED; a job that ends otherwise is an error

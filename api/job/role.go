@@ -19,7 +19,7 @@ import (
 	"github.com/flink-go/flink-go/runtime/worker"
 )
 
-// The environment by which flink-go and TaskManagers tell a program what to be.
+// Environment variables by which flink-go and TaskManagers select the role of a program.
 const (
 	EnvRole     = "FLINKGO_ROLE"     // "", "submit", "plan" or "worker"
 	EnvREST     = "FLINKGO_REST"     // submit: http://host:port of a JobManager, or several with commas between
@@ -88,7 +88,7 @@ var began atomic.Bool
 
 var errTwice = errors.New("this program calls Execute a second time, but a submitted program is one job: put both parts into one graph, or make two programs")
 
-// begin refuses a second job of a submitted program (B-05).
+// begin refuses a second job of a submitted program.
 func (r *role) begin() error {
 	if began.Swap(true) {
 		if r.name != "" {

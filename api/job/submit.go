@@ -24,7 +24,7 @@ import (
 )
 
 // attachPatience is how long an attached client waits for a JobManager that does not answer any more: long enough for
-// one that starts again (S-194).
+// one that starts again.
 const attachPatience = 2 * time.Minute
 
 // perJobPatience is the same for a cluster of the job's own: nobody starts its JobManager again.
@@ -43,7 +43,7 @@ func forwardedEnv() map[string][]byte {
 	return env
 }
 
-// submit brings the job and this very binary to a JobManager, and follows the job unless that is not wanted (S-222).
+// submit brings the job and this very binary to a JobManager, and follows the job unless that is not wanted.
 func submit(ctx context.Context, g *graph.JobGraph, r *role) (*Result, error) {
 	binary, err := os.Executable()
 	if err != nil {
@@ -236,7 +236,7 @@ func summary(r rest.Result) string {
 }
 
 // interrupted ends an attached client. Where somebody can answer, it asks whether the job shall end too; a second
-// interrupt, or any other answer than yes, leaves it running (B-10).
+// interrupt, or any other answer than yes, leaves it running.
 func (a *attachment) interrupted(ctx context.Context, s os.Signal, signals <-chan os.Signal) error {
 	if a.perJob || a.timeout > 0 {
 		return errInterrupted // the job ends with its cluster, or is being cancelled

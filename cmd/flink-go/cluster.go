@@ -49,7 +49,7 @@ func newClusterStart(a *app) *cobra.Command {
 			case jobManagers < 1 || jobManagers > 9:
 				return usage("--jobmanagers %d: expected 1 to 9", jobManagers)
 			case jobManagers == 2:
-				return usage("--jobmanagers 2: with two, both are needed for a majority, so neither may die; take 3")
+				return usage("--jobmanagers 2: a majority of two tolerates no failure; use 3")
 			case taskManagers < 0 || taskManagers > 1000:
 				return usage("--taskmanagers %d: expected 0 to 1000", taskManagers)
 			case c.Flags().Changed("slots") && (slots < 1 || slots > 32768):
@@ -236,7 +236,8 @@ func newClusterStatus(a *app) *cobra.Command {
 				if n := len(l.JobManagers); n > 1 {
 					who = fmt.Sprintf("all %d JobManagers have", n)
 				}
-				return fmt.Errorf("%s ended, %d of %d TaskManagers run; flink-go cluster start starts again what has, with its jobs, flink-go cluster stop ends all", who, l.Running(), len(l.TaskManagers))
+				return fmt.Errorf("%s ended, %d of %d TaskManagers run; flink-go cluster start restarts the cluster "+
+					"with its jobs, flink-go cluster stop removes it", who, l.Running(), len(l.TaskManagers))
 			}
 			client, err := a.connect(cf, l.REST())
 			if err != nil {

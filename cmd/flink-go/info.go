@@ -120,7 +120,7 @@ func runPlan(ctx context.Context, path string, args, environ []string, errOut io
 	return raw, readErr
 }
 
-// errNoExecute is about a program that is no job (B-05).
+// errNoExecute is about a program that is no job.
 func errNoExecute(path string) error {
 	return fmt.Errorf("the program %s ended without calling job.Main or job.Execute: there is no job to run", path)
 }

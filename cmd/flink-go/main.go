@@ -112,7 +112,7 @@ func newRoot(a *app) *cobra.Command {
 	return root
 }
 
-// noEmptyFlag refuses a flag that is given without a value, such as -p "" (B-02): a script's variable is empty.
+// noEmptyFlag refuses a flag that is given without a value, such as -p "": a script's variable is empty.
 func noEmptyFlag(c *cobra.Command, _ []string) error {
 	var err error
 	c.Flags().Visit(func(f *pflag.Flag) {
@@ -123,7 +123,7 @@ func noEmptyFlag(c *cobra.Command, _ []string) error {
 	return err
 }
 
-// unknownVerb refuses a verb that there is not, and names the nearest one (B-01).
+// unknownVerb refuses a verb that there is not, and names the nearest one.
 func unknownVerb(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -141,7 +141,7 @@ func unknownVerb(c *cobra.Command, args []string) error {
 	return usage("%s\n\nValid actions are %s.", text, quoted(names))
 }
 
-// flagError names the nearest flag of an unknown one (B-01), and says what a flag wants in the words of Flink.
+// flagError names the nearest flag of an unknown one, and says what a flag wants in the words of Flink.
 func flagError(c *cobra.Command, err error) error {
 	text := err.Error()
 	name, unknown := strings.CutPrefix(text, "unknown flag: --")

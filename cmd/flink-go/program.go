@@ -53,7 +53,7 @@ func findProgram(path, pick string) (program, error) {
 	return program{binary: abs}, err
 }
 
-// checkMain refuses a directory that holds no program, and lists the programs below it (B-03).
+// checkMain refuses a directory that holds no program, and lists the programs below it.
 func checkMain(dir string) error {
 	name, err := packageName(dir)
 	if err != nil {

@@ -64,7 +64,7 @@ type Report struct {
 	States []State `json:"states"`
 }
 
-// Err is nil if the program can go on from the checkpoint, else it names what is in the way, at most a few of it.
+// Err is nil if the program can restore from the checkpoint, else it names what is in the way, at most a few of it.
 // allowNonRestored is whether state may be dropped.
 func (r *Report) Err(allowNonRestored bool) error {
 	const most = 20

@@ -83,8 +83,9 @@ func (p place) maybeUnused(i int) bool {
 func dumpHeap() (heap, error) {
 	runtime.GC()
 	var stats runtime.MemStats
-	if runtime.ReadMemStats(&stats); stats.HeapAlloc > maxHeap {
-		return nil, fmt.Errorf("the program's heap is larger than %d MiB", maxHeap>>20)
+	limit := min(maxHeap, debug.SetMemoryLimit(-1)/8) // the snapshot must fit into a small worker too
+	if runtime.ReadMemStats(&stats); stats.HeapAlloc > uint64(limit) {
+		return nil, fmt.Errorf("the program's heap is larger than %d MiB", limit>>20)
 	}
 	f, err := os.CreateTemp("", "flink-go-heap-")
 	if err != nil {
