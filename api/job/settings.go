@@ -42,6 +42,7 @@ func (r *role) settle() error {
 			r.settings[k] = v
 		}
 	}
+	conf.Simplify(r.settings)
 	r.settleRestore(c)
 	if r.name == "" {
 		r.settleEmbedded(c)
