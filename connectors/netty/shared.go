@@ -7,6 +7,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/drops"
 	"github.com/flink-go/flink-go/internal/sharedregistry"
 )
 
@@ -64,7 +65,7 @@ func (in *inbox) warnWhileWaiting(ctx context.Context, registry RegisterServerHa
 		if waited += beat; !waiting {
 			waited = 0
 		} else if waited%warnEvery == warnAfter {
-			in.log.Warn("waiting for a publisher of the topic", "topic", in.hello.Topic, "registry", registryName(registry))
+			drops.Notice(in.log, "waiting for a publisher of the topic", "topic", in.hello.Topic, "registry", registryName(registry))
 		}
 	}
 }

@@ -115,7 +115,7 @@ var layers = map[string][]string{
 	// Parquet is a format of whole files, so it is a source and a sink.
 	"formats/parquet": {"api/stream", "connectors/file"},
 	// Pipelines are a data plane of their own: frames and codecs are those of the other one.
-	"connectors/netty": {"internal/sharedregistry", "core", "graph/codec", "graph/operator", "api/stream", "api/stream/state", "internal/certs", "internal/frame", "internal/rawio"},
+	"connectors/netty": {"internal/sharedregistry", "internal/drops", "core", "graph/codec", "graph/operator", "api/stream", "api/stream/state", "internal/certs", "internal/frame", "internal/rawio"},
 	// Another store for topics, with its library.
 	"connectors/netty/zookeeper": {"core", "graph/operator", "api/stream", "connectors/netty"},
 	"web": {"core", "conf", "graph", "api/rest", "runtime/explain", "runtime/metrics", "runtime/metrics/jobs", "rpc", "rpc/proto", "scheduler", "runtime/blob", "runtime/registry", "internal/certs", "internal/landlock", "internal/rescale",
