@@ -64,8 +64,9 @@ endif
 e2e: ## All other tests on real processes: kills, bad input, binaries of the release (E2EFLAGS="-run ...")
 	$(E2E) -skip $(SMOKE) $(E2EFLAGS)
 
-servers: ## Checkpoint storage and topic registries on S3, GCS, HDFS and ZooKeeper servers
-	go test -tags e2e,gcs -count 1 -timeout 20m ./runtime/checkpoint/storage ./connectors/netty/zookeeper
+servers: ## Connectors, formats and storage against real servers (Kafka, PostgreSQL, S3, GCS, HDFS, ZooKeeper) and Python
+	go test -tags e2e,gcs -count 1 -timeout 20m \
+	  $$(git grep -l '^//go:build e2e' -- '*_test.go' ':!test/e2e' | xargs -n 1 dirname | sort -u | sed 's|^|./|')
 
 # The packages left out are slow to compile, and the tests of other packages run their concurrent code.
 race: ## Unit tests with the race detector and checkptr

@@ -1,10 +1,13 @@
 #!/usr/bin/env bash
 # `make bench`: all workloads, compared with Flink if FLINK_HOME names a distribution of it (test/e2e/servers/flink.sh
 # installs one). BENCH selects flags and workloads of ./bench, e.g. BENCH="-pairs 1 -events 10000000 q0 q1", or one of
-# the workloads that are scripts: BENCH=clicks, BENCH=compile.
+# the workloads that are scripts: BENCH=clicks, BENCH=compile, BENCH=kafka.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-case ${1:-} in clicks | compile) exec "bench/$1.sh" "${@:2}" ;; esac
+case ${1:-} in
+clicks | compile) exec "bench/$1.sh" "${@:2}" ;;
+kafka) exec bench/kafka/run.sh "${@:2}" ;;
+esac
 text=${TEXT:-${XDG_CACHE_HOME:-$HOME/.cache}/flink-go/bench-text}
 if [ ! -f "$text/words-7.txt" ]; then
   mkdir -p "$text"
@@ -13,5 +16,6 @@ fi
 [ $# = 0 ] || exec go run ./bench -text "$text" "$@"
 bench/clicks.sh
 bench/compile.sh
+bench/kafka/run.sh
 exec go run ./bench -text "$text" q0 q1 q2 q3 q5 q5panes q7 q8 q11 q18 q20 wordcount latency start scale state failover \
   failover-state backpressure sync ha dashboard
