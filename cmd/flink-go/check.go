@@ -41,7 +41,7 @@ The exit code is 0 if the program can restore the state, 1 if it cannot, and 3 i
 	fl := c.Flags()
 	fl.SetInterspersed(false)
 	fl.StringVar(&from, "from", "", "path of a savepoint or checkpoint, or the id of a job")
-	fl.BoolVarP(&f.allowNonRestored, "allowNonRestoredState", "n", false, 
+	fl.BoolVarP(&f.allowNonRestored, "allowNonRestoredState", "n", false,
 		"allow dropping state that the program no longer has")
 	fl.BoolVar(&asJSON, "json", false, "print JSON")
 	fl.BoolVar(&verify, "verify", true, "verify the checksums of all state files of a savepoint")

@@ -97,7 +97,10 @@ func TestOtherDifferencesAreIgnored(t *testing.T) {
 		for i := range 20 {
 			seen[i*(tenant+1)] = i%2 == 0
 		}
-		filter(in, func(n int) bool { log.Info("record", "start", start, "salt", salt, "done", done); return *on && seen[n] })
+		filter(in, func(n int) bool {
+			log.Info("record", "start", start, "salt", salt, "done", done)
+			return *on && seen[n]
+		})
 	}
 	submitted := fingerprint(t, add, 0, 1)
 	for range 30 {

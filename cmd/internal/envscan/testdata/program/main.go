@@ -40,7 +40,7 @@ func main() {
 		show(helper(true, "THROUGH_HELPER"))
 		println(outer("THROUGH_TWO_HELPERS"), settings)
 		show(os.ExpandEnv("${EXPANDED}/data"))
-		show("USER") // only looks like a variable
+		show("USER")               // only looks like a variable
 		println(os.UserCacheDir()) // reads variables, but is library code
 	})
 }
