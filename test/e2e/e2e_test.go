@@ -32,7 +32,7 @@ import (
 var programs = []string{"./cmd/flink-go", "./cmd/jobmanager", "./cmd/taskmanager", "./examples/wordcount", "./examples/nexmark",
 	"./examples/scale", "./examples/pipeline", "./test/e2e/programs/faulty", "./test/e2e/programs/misbehave", "./test/e2e/programs/tally", "./test/e2e/programs/golden", "./test/e2e/programs/held",
 	"./test/e2e/programs/accounts",
-	"./test/chaos", "./test/chaos/audit", "./test/differential"}
+	"./test/e2e/programs/backlog", "./test/chaos", "./test/chaos/audit", "./test/differential"}
 
 var binDir string
 
