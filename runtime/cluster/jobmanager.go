@@ -378,7 +378,7 @@ func (m *JobManager) endCluster(leader *pb.RegistryLeader) {
 			cmd.Operations = append(cmd.Operations, registry.PutBytes(registry.CounterKey(endedName), []byte{1}))
 			if _, err := m.member.Commit(ctx, cmd); err != nil {
 				// They may go on, with this one as a member: its directory stays.
-				m.log.Warn("the other JobManagers did not hear of the end of the cluster; this one ends, and keeps its part of the registry", "error", err)
+				m.log.Warn("the other JobManagers were not notified of the cluster shutdown; this one ends, and keeps its part of the registry", "error", err)
 				m.finish(nil)
 				return
 			}
@@ -418,7 +418,7 @@ func (m *JobManager) awaitEnd() {
 		return nil
 	})
 	if m.ctx.Err() == nil {
-		m.log.Warn("this JobManager will not hear of the end of the cluster", "error", err)
+		m.log.Warn("this JobManager will not be notified of a cluster shutdown", "error", err)
 	}
 }
 
@@ -442,7 +442,7 @@ func (m *JobManager) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverPatience)
 	defer cancel()
 	if err := m.member.ChangeMembers(ctx, &pb.ChangeMembersRequest{Change: &pb.ChangeMembersRequest_Lead{}}); err != nil {
-		m.log.Warn("no other JobManager took the lead over", "error", err)
+		m.log.Warn("no other JobManager took over leadership", "error", err)
 	}
 }
 
@@ -495,7 +495,7 @@ func (u uploads) dispatcher() (*dispatcher.Dispatcher, error) {
 	if ctl := u.leadership.session(); ctl != nil {
 		return ctl.dispatcher, nil
 	}
-	return nil, core.E("look up uploaded programs", core.Unavailable, u.leadership.self, errors.New("this JobManager does not lead"))
+	return nil, core.E("look up uploaded programs", core.Unavailable, u.leadership.self, errors.New("this JobManager is not the leader"))
 }
 
 // KeepUpload implements web.Uploads.

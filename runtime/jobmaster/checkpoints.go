@@ -209,7 +209,7 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 		if e.Fault {
 			level = slog.LevelWarn
 		}
-		m.log.Log(context.Background(), level, "checkpoint was given up", keyCheckpoint, e.Checkpoint, keyCause, e.Cause)
+		m.log.Log(context.Background(), level, "checkpoint aborted", keyCheckpoint, e.Checkpoint, keyCause, e.Cause)
 		event := &pb.CheckpointTasksRequest_Aborted{Aborted: &pb.CheckpointAborted{Checkpoint: e.Checkpoint, Cause: e.Cause}}
 		c.tell(e.Tasks, func(in *pb.CheckpointTasksRequest) { in.Event = event }, func([]checkpoint.Task, error) {})
 	case checkpoint.Discard:

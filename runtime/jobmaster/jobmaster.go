@@ -127,7 +127,7 @@ func newJobMaster(cfg config) (*JobMaster, error) {
 	m.allDone = sync.OnceFunc(func() { close(m.done) })
 	m.ep = rpc.NewEndpoint(m.endpoint, cfg.Log)
 	m.ep.OnPanic(func(cause any, stack []byte) {
-		m.log.Error("the JobMaster is broken; its job ends, the others go on", keyCause, cause, "stack", string(stack))
+		m.log.Error("the JobMaster is broken; its job ends, the others continue", keyCause, cause, "stack", string(stack))
 		m.fault = core.E("run job", core.Internal, job.ID.String(), fmt.Errorf("panic in its JobMaster: %v", cause))
 		close(m.broken)
 	})

@@ -208,7 +208,7 @@ func (r *resourceManager) disconnect(status string, then func()) {
 		return struct{}{}, err
 	}, func(_ struct{}, err error) {
 		if err != nil {
-			m.log.Warn("the ResourceManager did not hear of the end of the job; it notices by its heartbeats", keyCause, err)
+			m.log.Warn("the ResourceManager was not notified of the end of the job; it notices by its heartbeats", keyCause, err)
 		}
 		then()
 	})

@@ -579,7 +579,7 @@ func (t *Task) resume(cause error) {
 	}
 	if t.ckpt.drained {
 		t.unwind(core.E("drain task", core.Unavailable, t.cfg.Attempt.String(), fmt.Errorf(
-			"savepoint %d failed after event time had ended, the job goes on from its latest checkpoint: %w", id, cause)))
+			"savepoint %d failed after event time had ended, the job resumes from its latest checkpoint: %w", id, cause)))
 	}
 	delayed := t.ckpt.delayed
 	t.ckpt.delayed = nil
@@ -593,7 +593,7 @@ func (t *Task) resume(cause error) {
 func (t *Task) standstill() {
 	for t.ckpt.halted != 0 && !t.ckpt.stopped {
 		if slices.ContainsFunc(t.inbox[t.at:], t.wentOn) {
-			t.aborted(t.ckpt.halted, errors.New("its producers went on"))
+			t.aborted(t.ckpt.halted, errors.New("its upstream tasks resumed"))
 			return
 		}
 		t.rest()
