@@ -2,9 +2,9 @@ package core
 
 import "time"
 
-// CheckpointStatistics is what is known of the checkpoints of a job: all that REST shows. It is a plain value.
+// CheckpointStatistics holds the checkpoint statistics of a job, as REST shows them. It is a plain value.
 type CheckpointStatistics struct {
-	Enabled    bool                `json:"enabled"` // the job takes some by itself
+	Enabled    bool                `json:"enabled"` // periodic checkpoints are on
 	Restored   int                 `json:"restored"`
 	Total      int                 `json:"total"`
 	InProgress int                 `json:"inProgress"`
@@ -14,7 +14,7 @@ type CheckpointStatistics struct {
 	Summary    CheckpointSummary   `json:"summary"` // over all that were completed
 	Latest     CheckpointLatest    `json:"latest"`
 	Config     CheckpointingConfig `json:"config"`
-	// Waits is why no checkpoint begins, if that takes long; else "".
+	// Waits explains a long delay in starting the next checkpoint, or is empty.
 	Waits string `json:"waits,omitempty"`
 }
 
@@ -26,7 +26,7 @@ type CheckpointLatest struct {
 	Restored  *RestoredCheckpoint `json:"restored,omitempty"`
 }
 
-// RestoredCheckpoint is one that the job went on from.
+// RestoredCheckpoint is a checkpoint that the job resumed from.
 type RestoredCheckpoint struct {
 	ID        int64  `json:"id"`
 	At        int64  `json:"at"` // ms since 1970, of the restore
@@ -34,7 +34,7 @@ type RestoredCheckpoint struct {
 	Path      string `json:"path"`
 }
 
-// CheckpointStatus is what became of a checkpoint.
+// CheckpointStatus is the status of a checkpoint.
 type CheckpointStatus string
 
 // The statuses, with Flink's names.
@@ -63,10 +63,10 @@ type CheckpointStats struct {
 	Persisted    int64            `json:"persisted"`
 	Path         string           `json:"path,omitempty"` // URL, of a complete one
 	Discarded    bool             `json:"discarded,omitempty"`
-	Final        bool             `json:"final,omitempty"` // nothing that it has can be taken back, and its effects are committed
+	Final        bool             `json:"final,omitempty"` // it cannot be rolled back, and its output is committed
 	FailedAt     int64            `json:"failedAt,omitempty"`
 	Failure      string           `json:"failure,omitempty"`
-	// WaitsFor names subtasks that have not acknowledged, or settled what they had read, some of them (P-6).
+	// WaitsFor names some of the subtasks that have not yet acknowledged or settled the checkpoint.
 	WaitsFor []string           `json:"waitsFor,omitempty"`
 	Vertices []CheckpointVertex `json:"vertices,omitempty"` // as in the job graph
 }
@@ -127,7 +127,7 @@ type Distribution struct {
 	P999  float64 `json:"p999"`
 }
 
-// CheckpointingConfig is the configuration in force.
+// CheckpointingConfig is the effective checkpoint configuration.
 type CheckpointingConfig struct {
 	Mode              string        `json:"mode"`
 	Interval          time.Duration `json:"interval"`

@@ -12,19 +12,19 @@ type Kind uint8
 
 // The kinds of errors.
 const (
-	Internal         Kind = iota // a fault of ours
+	Internal         Kind = iota // a bug in the runtime
 	Invalid                      // the request can never succeed as it is
-	NotFound                     // what it names does not exist
-	AlreadyExists                // what it would make exists already
-	Conflict                     // the state of what it names does not allow it (ended job)
+	NotFound                     // the resource does not exist
+	AlreadyExists                // the resource already exists
+	Conflict                     // the resource's state forbids it, as for an ended job
 	Unavailable                  // try again later: no leader, not registered, connection lost
 	Fenced                       // the caller acts for, or talks to, a leader session that is over
-	NoResource                   // slots were wanted and not there in time
+	NoResource                   // slots were not available in time
 	UserCode                     // the user's program failed
-	Canceled                     // the work was given up on request
+	Canceled                     // the operation was canceled
 	PermissionDenied             // missing or wrong credentials
 	TooLarge                     // over a size limit
-	Lost                         // a process or machine at work is gone, by nothing that the program did
+	Lost                         // a process or machine failed, through no fault of the program
 	numKinds
 )
 
@@ -43,7 +43,7 @@ func ParseKind(name string) Kind {
 	return Kind(max(0, slices.Index(kindNames[:], name)))
 }
 
-// Error says which operation on what went wrong, and of which kind that is.
+// Error describes a failed operation, its subject and the kind of failure.
 type Error struct {
 	Op   string // what was being done: "submit job"
 	Kind Kind

@@ -169,8 +169,8 @@ func (x *AllocationID) UnmarshalText(b []byte) error {
 	return err
 }
 
-// Token is a fencing token: every leader session of an endpoint has a new one, and a call that carries another is
-// refused before it reaches the endpoint's mailbox. The zero Token is for endpoints that are not fenced.
+// Token is a fencing token. Each leader session of an endpoint has a new one, and a call with another token is rejected
+// before it reaches the mailbox. The zero Token is for unfenced endpoints.
 type Token id
 
 // NewToken returns a random token.
@@ -264,8 +264,8 @@ type GraphID id
 // NewGraphID returns a random id.
 func NewGraphID() GraphID { return GraphID(newID()) }
 
-// NewGraphIDOf returns an id that is above all of earlier leader sessions, and of the same one with a lower number: so that of two
-// attempts of a subtask it can be told which is the newer. number counts the runs of a job within a session.
+// NewGraphIDOf returns an ID above those of earlier leader sessions and of lower numbers in this session, which orders
+// the attempts of a subtask. number counts the runs of a job within a session.
 func NewGraphIDOf(epoch int64, number uint32) GraphID {
 	x := NewGraphID()
 	binary.BigEndian.PutUint64(x[:], uint64(epoch))
@@ -325,7 +325,7 @@ func (a *ExecutionAttemptID) UnmarshalText(b []byte) (err error) {
 	return err
 }
 
-// Order is greater for a later attempt of a subtask than for an earlier one: first counts the leader session, then the run of the job in it.
+// Order increases with each attempt of a subtask. It sorts by leader session first, and then by the job's run in it.
 func (a ExecutionAttemptID) Order() int64 {
 	epoch, run := binary.BigEndian.Uint64(a.Graph[:]), binary.BigEndian.Uint32(a.Graph[8:])
 	return int64(epoch<<28 | uint64(run&0xfff)<<16 | uint64(a.Attempt&0xffff))

@@ -1,9 +1,9 @@
 package core
 
-// DefaultMaxParallelism is the number of key groups of a job that sets none, and the least one, as Flink's.
+// DefaultMaxParallelism is the default, and the smallest derived, number of key groups, as in Flink.
 const DefaultMaxParallelism = 128
 
-// UpperMaxParallelism is the largest number of key groups (SEC-22), as Flink's.
+// UpperMaxParallelism is the largest number of key groups, as in Flink.
 const UpperMaxParallelism = 1 << 15
 
 // KeyGroup maps the hash of a key to its key group in [0, maxParallelism). It takes the upper 32 bits: the lower

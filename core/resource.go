@@ -21,7 +21,7 @@ func (p ResourceProfile) String() string {
 	return fmt.Sprintf("cpu %.1f, memory %d MiB", float64(p.CPUMilli)/1000, p.MemoryBytes>>20)
 }
 
-// HardwareDescription is what a TaskManager says about its machine when it registers (S-113).
+// HardwareDescription describes the machine of a registering TaskManager.
 type HardwareDescription struct {
 	CPUCores       int   `json:"cpuCores"`
 	PhysicalMemory int64 `json:"physicalMemory"` // bytes

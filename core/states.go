@@ -9,8 +9,8 @@ import (
 // JobStatus is the state of a job, with Flink's names.
 type JobStatus uint8
 
-// The states of a job. Finished, Canceled and Failed are globally terminal: only they allow clean-up. Suspended is
-// terminal for one JobMaster only: another may take the job over.
+// The states of a job. Finished, Canceled and Failed are globally terminal, and only they allow cleanup. Suspended is
+// terminal for one JobMaster only, and another may recover the job.
 const (
 	JobInitializing JobStatus = iota
 	JobCreated

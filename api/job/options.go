@@ -18,12 +18,12 @@ type options struct {
 	schemes map[string]storage.Scheme
 }
 
-// Storage lets the program keep checkpoints and savepoints where URLs of this scheme lead, for example
+// Storage registers a checkpoint and savepoint storage for a URL scheme:
 //
 //	job.Main("word-count", build, job.Storage("s3", s3.Scheme()))
 //
-// with s3 from runtime/checkpoint/storage/s3; gs and hdfs are beside it. Files need no option. It is the program that
-// names them because each brings a large library.
+// The packages s3, gs and hdfs are in runtime/checkpoint/storage. Each links a large library, so programs register only
+// those they need. Local files need no option.
 func Storage(scheme string, s storage.Scheme) Option {
 	return func(o *options) { o.schemes[scheme] = s }
 }

@@ -79,7 +79,7 @@ func (a *LongSum64) RestoreJSON(values []string) error {
 	return accumulators.Each(values, a.Add)
 }
 
-// LongMin keeps the least value. Without any it is the largest int64, as Flink's, which changes no minimum.
+// LongMin keeps the minimum. As in Flink, it starts at the largest int64.
 type LongMin struct {
 	n   int64
 	set bool
@@ -104,7 +104,7 @@ func (a *LongMin) RestoreJSON(values []string) error {
 	return accumulators.Each(values, a.Add)
 }
 
-// LongMax keeps the largest value. Without any it is the least int64, as Flink's, which changes no maximum.
+// LongMax keeps the maximum. As in Flink, it starts at the smallest int64.
 type LongMax struct {
 	n   int64
 	set bool
@@ -166,7 +166,7 @@ func (a *Double) RestoreJSON(values []string) error {
 	return nil
 }
 
-// Histogram counts how often each value came.
+// Histogram counts the occurrences of each value.
 type Histogram struct{ counts map[int]int64 }
 
 // Add counts one value.
@@ -205,7 +205,7 @@ func (a *Histogram) RestoreJSON(values []string) error {
 	})
 }
 
-// List collects values; it is for few, because all travel with every report of the task.
+// List collects values. Keep it short, because every report of the task carries the whole list.
 type List struct{ items []json.RawMessage }
 
 // Add appends v in its JSON form.

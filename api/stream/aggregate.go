@@ -10,7 +10,7 @@ import (
 	"github.com/flink-go/flink-go/internal/serde"
 )
 
-// Pair is a key with a value: what aggregates emit.
+// Pair is a key with a value, as emitted by keyed aggregates.
 type Pair[K, V any] struct {
 	Key   K
 	Value V
@@ -18,12 +18,12 @@ type Pair[K, V any] struct {
 
 func (p Pair[K, V]) String() string { return fmt.Sprintf("%v %v", p.Key, p.Value) }
 
-// Number is what Sum adds up.
+// Number is the constraint for the values of Sum.
 type Number interface {
 	~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~float32 | ~float64
 }
 
-// When says when a keyed aggregate emits.
+// When selects when a keyed aggregate emits.
 type When uint8
 
 const (
@@ -40,7 +40,7 @@ func Count[K comparable, T any](k *Keyed[K, T], when ...When) *Stream[Pair[K, in
 	return sum[K, int64](k.flow(), "Count", when, func(n, _ any, _ bool) { *n.(*int64)++ })
 }
 
-// Sum adds up a number of each record per key.
+// Sum adds up a numeric value of the records of each key.
 func Sum[K comparable, T any, N Number](k *Keyed[K, T], number func(T) N, when ...When) *Stream[Pair[K, N]] {
 	k.flow().requireFunction("Sum", number)
 	return sum[K, N](k.flow(), "Sum", when, func(sum, v any, _ bool) { *sum.(*N) += number(*v.(*T)) })
@@ -58,14 +58,14 @@ func sum[K comparable, N Number](in *flow, verb string, when []When, add func(su
 	return (*Stream[Pair[K, N]])(out)
 }
 
-// Reduce combines the records of each key into one: the first as it is, each further one by f(so far, record).
+// Reduce combines the records of each key with f(accumulated, record), starting from the first record.
 func Reduce[K comparable, T any](k *Keyed[K, T], f func(sum, v T) T, when ...When) *Stream[T] {
 	k.flow().requireFunction("Reduce", f)
 	return reduce(k.flow(), "Reduce", when, f)
 }
 
-// MinBy is a Reduce that keeps the record with the smallest value of each key, the first of equal ones. A NaN loses
-// against every number.
+// MinBy is a Reduce that keeps each key's record with the smallest value, and the first of equal ones. Any number is
+// preferred to NaN.
 func MinBy[K comparable, T any, V cmp.Ordered](k *Keyed[K, T], value func(T) V, when ...When) *Stream[T] {
 	k.flow().requireFunction("MinBy", value)
 	return reduce(k.flow(), "MinBy", when, func(best, v T) T {
@@ -102,8 +102,8 @@ func reduce[T any](in *flow, verb string, when []When, f func(sum, v T) T) *Stre
 	}))
 }
 
-// Aggregate keeps an accumulator per key, which takes in each of its records, and emits results. Unlike Reduce it stores
-// only what the accumulator holds. The aggregator's Merge is not used.
+// Aggregate adds each record to its key's accumulator and emits the results. Unlike in Reduce, the stored type can
+// differ from the record type. The aggregator's Merge is not used.
 func Aggregate[K comparable, T, A, R any](k *Keyed[K, T], agg Aggregator[T, A, R], when ...When) *Stream[Pair[K, R]] {
 	return AggregateRef(k, agg.Ref(), when...)
 }

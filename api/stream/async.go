@@ -9,11 +9,11 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// DefaultAsyncCapacity is how many calls of Async a subtask has under way at most, unless set otherwise.
+// DefaultAsyncCapacity is the default limit of in-flight Async records per subtask.
 const DefaultAsyncCapacity = 100
 
-// AsyncCall is a function that waits for something outside of the job, a database or a service, and how Async calls
-// it. Call and CallEmit make one; each method returns a changed copy.
+// AsyncCall is a function that calls an external system, such as a database, with its settings for Async. Call and
+// CallEmit create one; each method returns a modified copy.
 type AsyncCall[T, U any] struct {
 	one       func(context.Context, T) (U, error)
 	many      func(context.Context, T, func(U)) error
@@ -24,8 +24,8 @@ type AsyncCall[T, U any] struct {
 	retry     Retry
 }
 
-// Call is a function with one result for each record. It is called on several goroutines at once and should return
-// early when ctx ends.
+// Call wraps a function with one result per record. f runs on several goroutines at once and should return early when
+// ctx ends.
 func Call[T, U any](f func(ctx context.Context, v T) (U, error)) AsyncCall[T, U] {
 	return AsyncCall[T, U]{one: f, capacity: DefaultAsyncCapacity}
 }
@@ -36,26 +36,25 @@ func CallEmit[T, U any](f func(ctx context.Context, v T, emit func(U)) error) As
 	return AsyncCall[T, U]{many: f, capacity: DefaultAsyncCapacity}
 }
 
-// Unordered lets results out as they come. None overtakes a watermark: what came before one leaves before it, what
-// came after it leaves after it. The default is the order of the records.
+// Unordered emits results as they complete, but never reorders them across a watermark. By default results keep the
+// order of the records.
 func (c AsyncCall[T, U]) Unordered() AsyncCall[T, U] { c.unordered = true; return c }
 
-// Capacity sets how many records of a subtask may be under way, results that wait for their turn included. At the
-// limit the operator takes no more records: backpressure. The default is DefaultAsyncCapacity.
+// Capacity limits the in-flight records per subtask, including results that wait to be emitted. At the limit the
+// operator applies backpressure. The default is DefaultAsyncCapacity.
 func (c AsyncCall[T, U]) Capacity(n int) AsyncCall[T, U] { c.capacity = n; return c }
 
-// Timeout bounds the time of a record, all retries included: then ctx ends and the attempt fails, unless TimeoutWith
-// says otherwise. A function that goes on regardless holds its place in Capacity until it returns. The default, 0, is
-// no limit.
+// Timeout limits the time per record, including retries. On a timeout, ctx ends and the attempt fails unless
+// TimeoutWith is set. A call that ignores ctx counts toward Capacity until it returns. The default, 0, is no limit.
 func (c AsyncCall[T, U]) Timeout(d time.Duration) AsyncCall[T, U] { c.timeout = d; return c }
 
-// TimeoutWith gives a record whose time is up the result of f, which runs on the task's goroutine and must not wait.
+// TimeoutWith supplies the result for a record that timed out. f runs on the task's goroutine and must not block.
 func (c AsyncCall[T, U]) TimeoutWith(f func(v T) (U, error)) AsyncCall[T, U] { c.instead = f; return c }
 
-// Retry calls again for a record whose call returned an error. A panic is not retried.
+// Retry repeats calls that return an error. A panic is not retried.
 func (c AsyncCall[T, U]) Retry(r Retry) AsyncCall[T, U] { c.retry = r; return c }
 
-// Retry says whether and when to call again after an error. The zero value never does.
+// Retry is a retry policy for Async. The zero value never retries.
 type Retry struct {
 	retries      int
 	delay, limit time.Duration
@@ -64,13 +63,12 @@ type Retry struct {
 	set          bool
 }
 
-// FixedRetry calls again up to retries times, each after delay.
+// FixedRetry retries up to retries times with a fixed delay.
 func FixedRetry(retries int, delay time.Duration) Retry {
 	return Retry{retries: retries, delay: delay, limit: delay, factor: 1, set: true}
 }
 
-// ExponentialRetry calls again up to retries times: first after initial, then each time after twice as long as before,
-// at most after limit.
+// ExponentialRetry retries up to retries times, with a delay that doubles from initial up to limit.
 func ExponentialRetry(retries int, initial, limit time.Duration) Retry {
 	return Retry{retries: retries, delay: initial, limit: limit, factor: 2, set: true}
 }
@@ -108,9 +106,9 @@ func (r *Retry) after(calls int, err error) (d time.Duration, ok bool) {
 	return min(d, r.limit), true
 }
 
-// Async calls a function for each record without waiting for it before the next: for look-ups in databases and
-// services. Results have the event time of their record; watermarks keep their place. It begins a chain, because it
-// may have to wait in the middle of a record.
+// Async is asynchronous I/O: it calls a function for each record without waiting for earlier calls, as for lookups in a
+// database. Results keep their record's timestamp and their position relative to watermarks. The operator starts a new
+// chain, because it may have to wait in the middle of a record.
 //
 //	stream.Async(orders, stream.Call(client.Customer).Capacity(50).Timeout(time.Second))
 func Async[T, U any](s *Stream[T], c AsyncCall[T, U]) *Stream[U] {

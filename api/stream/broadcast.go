@@ -7,17 +7,16 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// BroadcastProcessor is a Processor beside which every subtask gets all records of a second stream: rules that change
-// while the job runs. What it keeps of them is a state.Broadcast, which Process can read and ProcessBroadcast can
-// change. It may have the same optional methods as a Processor.
+// BroadcastProcessor is a Processor with a second input that every subtask receives in full, such as changing rules. It
+// keeps them in a state.Broadcast, which Process can read and ProcessBroadcast can change. It has the same optional
+// methods as a Processor.
 type BroadcastProcessor[K comparable, A, B, U any] interface {
 	Process(ctx *Context[K, U], v A) error
 	ProcessBroadcast(ctx *BroadcastContext[K, U], v B) error
 }
 
-// BroadcastProcess runs an object on the records of a stream, or of a keyed stream, and on those of rules, each of
-// which goes to every subtask. Records of the two have no order between them, except in mode Batch, where all rules
-// come first.
+// BroadcastProcess runs p on a keyed or non-keyed stream and on the broadcast stream rules. The order between the two
+// inputs is undefined, except in Batch mode, where all rules come first.
 func BroadcastProcess[K comparable, A, B, U any](in Input[K, A], rules *Stream[B], p BroadcastProcessor[K, A, B, U]) *Stream[U] {
 	spec := operators.Spec{Verb: "BroadcastProcess", Second: Broadcast(rules).flow(), Order: operators.SecondFirst}
 	return process(in.flow(), spec, p, func(ctx *Context[K, U], f *operators.ProcessFunction) {
@@ -27,8 +26,8 @@ func BroadcastProcess[K comparable, A, B, U any](in Input[K, A], rules *Stream[B
 	})
 }
 
-// BroadcastContext is what a BroadcastProcessor may use while it processes a record of the second stream, besides the
-// RuntimeContext. It has no key, and it alone can change a state.Broadcast. It is valid during the call only.
+// BroadcastContext is passed to ProcessBroadcast and is valid during the call. It has no key, and is the only context
+// that can change a state.Broadcast.
 type BroadcastContext[K comparable, U any] struct {
 	*RuntimeContext
 	ctx *Context[K, U]
@@ -51,9 +50,8 @@ func (c *BroadcastContext[K, U]) BroadcastSide() {}
 
 func (c *BroadcastContext[K, U]) outputs() *operators.Base { return c.ctx.base }
 
-// ForEachKey calls f for every key of this subtask that has something in s, a state that State lists, with a context
-// in which it is the current key: Flink's applyToKeyedState. f may change all state of the key and set timers. The order
-// of the keys is not defined.
+// ForEachKey calls f for every key of this subtask that has a value in the declared state s, like Flink's
+// applyToKeyedState. f may change any state of that key and set timers. The order of the keys is undefined.
 func (c *BroadcastContext[K, U]) ForEachKey(s state.Descriptor, f func(ctx *Context[K, U]) error) error {
 	return c.ctx.process.ForEachKey(s.Name(), func() error { return f(c.ctx) })
 }

@@ -9,9 +9,8 @@ import (
 	"github.com/flink-go/flink-go/graph/snapshot"
 )
 
-// CheckpointedFunction is for an object of the program, such as a Processor, a rich sink or source or a Writer, that
-// keeps in fields what a checkpoint must have. SnapshotState puts it into handles of operator state (state.OperatorList
-// and the like); Open of a later attempt finds it there again:
+// CheckpointedFunction is an optional interface for a Processor, rich source, rich sink or Writer whose fields must be
+// checkpointed. SnapshotState copies them into operator state, such as a state.OperatorList, and Open restores them:
 //
 //	func (s *numbers) Open(ctx *stream.RuntimeContext) error {
 //		for n := range s.next.All(ctx) { // one element, or none at the first start
@@ -25,28 +24,29 @@ import (
 //		return nil
 //	}
 //
-// It is called on the task's goroutine between two records; after an error there is no such checkpoint. What is kept in
-// states already, of a key or not, needs no SnapshotState.
+// SnapshotState runs on the task's goroutine between records. An error declines the checkpoint. Data that is already in
+// keyed or operator state needs no SnapshotState.
 type CheckpointedFunction interface {
 	SnapshotState(ctx *SnapshotContext) error
 }
 
-// SnapshotContext is what SnapshotState may use: the operator state, above all.
+// SnapshotContext is passed to SnapshotState and gives access to operator state.
 type SnapshotContext struct {
 	*RuntimeContext
 	barrier *operator.Barrier
 	w       snapshot.Writer
 }
 
-// CheckpointID is the number of the checkpoint. Numbers rise within a job and are not used again.
+// CheckpointID is the checkpoint's ID. IDs increase within a job and are never reused.
 func (c *SnapshotContext) CheckpointID() int64 { return c.barrier.ID }
 
-// Unbroken is the first checkpoint since which no task of the job has begun anew; 0: that is not known, or this is a savepoint.
+// Unbroken is the earliest checkpoint since which no task of the job has restarted. It is 0 if that is unknown, and for
+// savepoints.
 func (c *SnapshotContext) Unbroken() int64 { return c.barrier.Unbroken }
 
-// Attach makes what write adds, in pieces of any content, a part of the checkpoint. write is called soon, on another goroutine, while the
-// task goes on: it must use nothing that the task changes. Its error declines the checkpoint; ctx ends when that is aborted. It is for
-// large state that is not made of records; later attempts read it with Attachments.
+// Attach adds large unstructured state to the checkpoint, in pieces that later attempts read with Attachments. write
+// runs asynchronously on another goroutine, so it must not use anything that the task changes. Its error declines the
+// checkpoint, and ctx ends if the checkpoint is aborted.
 func (c *SnapshotContext) Attach(name string, write func(ctx context.Context, add func([]byte) error) error) {
 	section := c.w.Section(snapshot.Section{Operator: c.op.Operator, Kind: snapshot.Raw, Name: attached + name})
 	c.w.Later(func(ctx context.Context, block func(int, int, []byte) error) error {
@@ -63,8 +63,8 @@ type Attachment struct {
 	Read func(each func(piece []byte) error) error
 }
 
-// Attachments are, for Open, those of a name that the checkpoint has of all subtasks, in their order. If the parallelism
-// has changed, the subtasks share them as they agree.
+// Attachments returns, for use in Open, the attachments of that name from all subtasks, in subtask order. After a
+// rescale, the operator must redistribute them itself.
 func (c *RuntimeContext) Attachments(name string) []Attachment {
 	var all []Attachment
 	// The function returns no error.
@@ -77,7 +77,7 @@ func (c *RuntimeContext) Attachments(name string) []Attachment {
 	return all
 }
 
-// RestoredParallelism is the parallelism that the operator had in the checkpoint that this attempt goes on from; 0 if there is none.
+// RestoredParallelism is the operator's parallelism in the restored checkpoint, or 0 if there is none.
 func (c *RuntimeContext) RestoredParallelism() int {
 	if c.op.Restored == nil {
 		return 0
@@ -85,9 +85,9 @@ func (c *RuntimeContext) RestoredParallelism() int {
 	return len(c.op.Restored.Parts)
 }
 
-// CheckpointListener is for an object of the program that wants to know when a checkpoint, and with it every earlier one, is
-// complete, such as to acknowledge what was read. It is called on the task's goroutine between two records. A notice
-// may be lost: a later one stands for it. Whoever makes something visible to others implements Transactional.
+// CheckpointListener is an optional interface for objects that act on a completed checkpoint, for example by committing
+// offsets. It is called on the task's goroutine between records. A notification may be lost, and covers all earlier
+// checkpoints. For exactly-once output, implement Transactional instead.
 type CheckpointListener interface {
 	NotifyCheckpointComplete(checkpoint int64) error
 }
@@ -99,11 +99,11 @@ type CheckpointAbortListener interface {
 	NotifyCheckpointAborted(checkpoint int64) error
 }
 
-// Checkpointing tells whether the job takes checkpoints by itself.
+// Checkpointing reports whether the job takes periodic checkpoints.
 func (c *RuntimeContext) Checkpointing() bool { return c.op.Checkpointing }
 
-// RestoredCheckpoint is the number of the checkpoint or savepoint that this attempt goes on from; ok is false if it
-// starts from nothing.
+// RestoredCheckpoint is the ID of the checkpoint or savepoint that this attempt resumes from. ok is false if it starts
+// without state.
 func (c *RuntimeContext) RestoredCheckpoint() (id int64, ok bool) {
 	if c.op.Restored == nil {
 		return 0, false

@@ -7,14 +7,12 @@ import (
 	"github.com/flink-go/flink-go/graph"
 )
 
-// Checkpointing says when and how the job takes checkpoints, from which it goes on after a failure as if there had been
-// none:
+// Checkpointing configures checkpoints, from which the job resumes after a failure:
 //
 //	env.Checkpointing(stream.Every(10 * time.Second))
 //
-// What it leaves open is taken from the configuration (execution.checkpointing.*): that of the client, then that of the
-// cluster. Without an interval from either a job takes checkpoints only when somebody asks for one. Called again, it changes
-// what the options name and leaves the rest.
+// Unset options come from execution.checkpointing.* in the client's configuration, and then the cluster's. Without an
+// interval, a job takes checkpoints only on request. A later call changes only the options that it names.
 func (e *Env) Checkpointing(options ...CheckpointOption) *Env {
 	for _, o := range options {
 		if o.set == nil {
@@ -56,8 +54,8 @@ func checkpointCount(name string, n, least int, field func(c *graph.Checkpointin
 	}}
 }
 
-// Every takes a checkpoint in this interval, at least 10 ms. 0 takes none but those that are asked for, whatever the
-// configuration says.
+// Every sets the checkpoint interval, which must be at least 10 ms. 0 disables periodic checkpoints regardless of the
+// configuration.
 func Every(interval time.Duration) CheckpointOption {
 	if interval == 0 {
 		return CheckpointOption{func(c *graph.Checkpointing) string {
@@ -68,13 +66,13 @@ func Every(interval time.Duration) CheckpointOption {
 	return checkpointDuration("an interval of", interval, leastInterval, func(c *graph.Checkpointing) *time.Duration { return &c.Interval })
 }
 
-// CheckpointMode is what a record counts after a failure.
+// CheckpointMode is the consistency guarantee for state after a failure.
 type CheckpointMode string
 
 // The checkpoint modes.
 const (
 	ExactlyOnce CheckpointMode = "EXACTLY_ONCE"  // state counts each record once
-	AtLeastOnce CheckpointMode = "AT_LEAST_ONCE" // once or more: no input waits for another's barrier
+	AtLeastOnce CheckpointMode = "AT_LEAST_ONCE" // records may count twice; barriers are not aligned
 )
 
 // Guarantee chooses between ExactlyOnce, the default, and AtLeastOnce.
@@ -88,13 +86,13 @@ func Guarantee(mode CheckpointMode) CheckpointOption {
 	}}
 }
 
-// CheckpointTimeout gives up a checkpoint that is not complete after d (default 10 min).
+// CheckpointTimeout aborts a checkpoint that is not complete after d (default 10 min).
 func CheckpointTimeout(d time.Duration) CheckpointOption {
 	return checkpointDuration("a timeout of", d, leastInterval, func(c *graph.Checkpointing) *time.Duration { return &c.Timeout })
 }
 
-// MinPause is the least time from the end of one checkpoint to the beginning of the next (default 0), so that slow
-// checkpoints leave time for work.
+// MinPause is the minimum time between the end of one checkpoint and the start of the next (default 0), which leaves
+// processing time between slow checkpoints.
 func MinPause(d time.Duration) CheckpointOption {
 	if d == 0 {
 		return CheckpointOption{func(c *graph.Checkpointing) string {
@@ -105,13 +103,13 @@ func MinPause(d time.Duration) CheckpointOption {
 	return checkpointDuration("a pause of", d, 0, func(c *graph.Checkpointing) *time.Duration { return &c.MinPause })
 }
 
-// MaxConcurrentCheckpoints lets up to n checkpoints be under way at once (default 1).
+// MaxConcurrentCheckpoints allows up to n checkpoints in progress at once (default 1).
 func MaxConcurrentCheckpoints(n int) CheckpointOption {
 	return checkpointCount("concurrent checkpoints:", n, 1, func(c *graph.Checkpointing) *int { return &c.MaxConcurrent })
 }
 
-// TolerateFailures lets the job fail, and restart by its restart strategy, when more than n checkpoints in a row have
-// failed. By default it goes on without, and tells why they fail.
+// TolerateFailures fails the job, subject to its restart strategy, when more than n consecutive checkpoints have
+// failed. By default the job continues and reports the failures.
 func TolerateFailures(n int) CheckpointOption {
 	return checkpointCount("tolerated failures:", n, 0, func(c *graph.Checkpointing) *int {
 		c.TolerableFailures = new(int)
@@ -119,18 +117,18 @@ func TolerateFailures(n int) CheckpointOption {
 	})
 }
 
-// Retention is what becomes of the last checkpoints of a job that did not finish.
+// Retention decides whether a failed or canceled job keeps its checkpoints.
 type Retention string
 
-// The retentions, with Flink's names. The end of a cluster is not the end of its jobs: it removes nothing.
+// The retention modes, with Flink's values. Stopping a cluster never deletes checkpoints.
 const (
 	DeleteAlways   Retention = "NO_EXTERNALIZED_CHECKPOINTS" // removed however the job ends: the default
 	DeleteOnCancel Retention = "DELETE_ON_CANCELLATION"      // kept when the job failed, removed when it was canceled
 	RetainAlways   Retention = "RETAIN_ON_CANCELLATION"      // kept when the job failed or was canceled
 )
 
-// RetainCheckpoints says what becomes of the last checkpoints when the job fails or is canceled. Kept ones are for
-// flink-go run -s, and for the user to remove.
+// RetainCheckpoints sets whether checkpoints outlive a failed or canceled job. Resume from a retained checkpoint with
+// flink-go run -s, and delete it yourself.
 func RetainCheckpoints(r Retention) CheckpointOption {
 	return CheckpointOption{func(c *graph.Checkpointing) string {
 		if r != DeleteAlways && r != DeleteOnCancel && r != RetainAlways {
@@ -146,10 +144,9 @@ func KeepCheckpoints(n int) CheckpointOption {
 	return checkpointCount("checkpoints to keep:", n, 1, func(c *graph.Checkpointing) *int { return &c.Retained })
 }
 
-// Unaligned lets barriers overtake the records that wait between tasks, which become part of the checkpoint: it then
-// completes under backpressure, too, and is larger. after is how long a barrier waits its turn first; 0 overtakes at once,
-// whatever the configuration says.
-// It has no effect with AtLeastOnce, and none on savepoints.
+// Unaligned enables unaligned checkpoints: barriers overtake in-flight records, which become part of the checkpoint.
+// Such checkpoints complete under backpressure but are larger. A barrier turns unaligned once it has waited for after,
+// or at once if that is 0. The option has no effect on savepoints or with AtLeastOnce.
 func Unaligned(after time.Duration) CheckpointOption {
 	return CheckpointOption{func(c *graph.Checkpointing) string {
 		if after < 0 {
@@ -163,7 +160,7 @@ func Unaligned(after time.Duration) CheckpointOption {
 	}}
 }
 
-// Aligned never lets barriers overtake records, whatever the configuration says.
+// Aligned disables unaligned checkpoints regardless of the configuration.
 func Aligned() CheckpointOption {
 	return CheckpointOption{func(c *graph.Checkpointing) string {
 		c.Unaligned, c.AlignedTimeout = new(false), 0
@@ -171,8 +168,7 @@ func Aligned() CheckpointOption {
 	}}
 }
 
-// Incremental says whether checkpoints of state on disk share files with earlier ones, as they do by default. Without,
-// each is written whole.
+// Incremental sets whether checkpoints of on-disk state share files with earlier ones, which is the default.
 func Incremental(yes bool) CheckpointOption {
 	return CheckpointOption{func(c *graph.Checkpointing) string {
 		c.Incremental = &yes
@@ -190,13 +186,13 @@ func checkpointDir(name, dir string, field func(c *graph.Checkpointing) *string)
 	}}
 }
 
-// CheckpointDir is the folder of the job's checkpoints: a path, or a URL whose scheme is file, s3, gs or hdfs. The JobManager and
-// all TaskManagers must reach it.
+// CheckpointDir sets the checkpoint directory: a path, or a URL with the scheme file, s3, gs or hdfs. The JobManager
+// and all TaskManagers must reach it.
 func CheckpointDir(dir string) CheckpointOption {
 	return checkpointDir("folder of checkpoints", dir, func(c *graph.Checkpointing) *string { return &c.Directory })
 }
 
-// SavepointDir is the folder of savepoints for which no other is named.
+// SavepointDir sets the default directory for savepoints.
 func SavepointDir(dir string) CheckpointOption {
 	return checkpointDir("folder of savepoints", dir, func(c *graph.Checkpointing) *string { return &c.SavepointDir })
 }

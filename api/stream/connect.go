@@ -8,7 +8,7 @@ type Connected[K comparable, A, B any] struct {
 	second *Keyed[K, B]
 }
 
-// Connect brings two streams together, both keyed by the same kind of key or both without key.
+// Connect pairs two streams for a two-input operator. Both must have the same key type, or both no key.
 func Connect[K comparable, A, B any](first Input[K, A], second Input[K, B]) *Connected[K, A, B] {
 	return &Connected[K, A, B]{first.keyed(), second.keyed()}
 }

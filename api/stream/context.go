@@ -12,8 +12,8 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// RuntimeContext is what a function, reader or writer knows at run time about its subtask and the job. Unless said
-// otherwise its methods are called on the task's goroutine.
+// RuntimeContext gives a function, reader or writer access to its subtask and job. Call its methods on the task's
+// goroutine unless they say otherwise.
 type RuntimeContext struct {
 	op     *operator.Context
 	states *state.Operator // nil: none yet
@@ -28,10 +28,10 @@ func newRuntimeContext(op *operator.Context) *RuntimeContext {
 	return &RuntimeContext{op: op}
 }
 
-// SubtaskIndex is the number of this subtask, 0 to Parallelism()-1 (S-024).
+// SubtaskIndex is the index of this subtask, from 0 to Parallelism()-1.
 func (c *RuntimeContext) SubtaskIndex() int { return c.op.Subtask }
 
-// Parallelism is the number of subtasks of the operator (S-025).
+// Parallelism is the number of subtasks of the operator.
 func (c *RuntimeContext) Parallelism() int { return c.op.Parallelism }
 
 // MaxParallelism is the number of key groups of the operator.
@@ -40,7 +40,7 @@ func (c *RuntimeContext) MaxParallelism() int { return c.op.MaxParallelism }
 // Attempt is the number of times that this subtask was started before.
 func (c *RuntimeContext) Attempt() int { return c.op.Attempt.Attempt }
 
-// AttemptOrder is greater for a later attempt of the subtask than for all earlier ones of the job, also if another JobMaster began it.
+// AttemptOrder increases with each attempt of the subtask, also across JobManager failovers.
 func (c *RuntimeContext) AttemptOrder() int64 { return c.op.Attempt.Order() }
 
 // JobID is the id of the job.
@@ -61,43 +61,44 @@ func (c *RuntimeContext) OperatorID() core.OperatorID { return c.op.Operator }
 // UID is the uid that the program gave the operator, "" if none.
 func (c *RuntimeContext) UID() string { return c.op.UID }
 
-// Pipelines is what the TaskManager gives to connectors that join jobs: the part of the cluster's registry where they find each other, and
-// the configuration that concerns them. Its Registry may be used from any goroutine.
+// Pipelines gives Job Pipeline connectors their configuration and the registry's topics. Its Registry may be used from
+// any goroutine.
 func (c *RuntimeContext) Pipelines() *operator.Pipelines { return c.op.Pipelines }
 
 // Param is a global job parameter, see Env.Params; "" if there is none of that name.
 func (c *RuntimeContext) Param(name string) string { return c.op.Params[name] }
 
-// Log is the logger of the task; its records say which.
+// Log is a logger whose records identify the task.
 func (c *RuntimeContext) Log() *slog.Logger { return c.op.Log }
 
-// Context ends when the attempt must end. Whatever blocks must watch it. Any goroutine.
+// Context is canceled when the attempt must end, so blocking calls must watch it. It may be called from any goroutine.
 func (c *RuntimeContext) Context() context.Context { return c.op.Task.Context() }
 
 // Now is the processing time. It never runs backwards inside a task.
 func (c *RuntimeContext) Now() time.Time { return c.op.Task.Now() }
 
-// Run calls fn on the task's goroutine between two records; a source that was Idle is asked again afterwards. Any
-// goroutine; after the end of the task fn is dropped.
+// Run calls fn on the task's goroutine between records, and then polls an Idle source again. It may be called from any
+// goroutine. After the task has ended, fn is dropped.
 func (c *RuntimeContext) Run(fn func()) { c.op.Task.Run(fn) }
 
-// Throttle makes the task read nothing while full, which it asks between two batches, is true: how a sink waits for room without standing in
-// the way of checkpoints. Whoever makes room calls Run. It is registered when the sink opens.
+// Throttle lets a sink apply backpressure without blocking checkpoints: the task reads no input while full returns
+// true, which it checks between batches. Register it when the sink opens, and call Run when capacity is available
+// again.
 func (c *RuntimeContext) Throttle(full func() bool) {
 	if t, ok := c.op.Task.(operator.Throttled); ok {
 		t.Throttle(full)
 	}
 }
 
-// ForwardLatency is for a reader that gets latency markers from elsewhere, such as from another job: they go on from the source as its own do.
+// ForwardLatency lets a reader emit a latency marker that it received from an upstream job.
 func (c *RuntimeContext) ForwardLatency(m *operator.LatencyMarker) {
 	if t, ok := c.op.Task.(operator.LatencyForwarder); ok {
 		t.ForwardLatency(m)
 	}
 }
 
-// Metrics registers metrics of the operator in this subtask, to be seen in the dashboard, over REST and in Prometheus
-// as flink_taskmanager_job_task_operator_<name>:
+// Metrics registers custom metrics of the operator in this subtask. They appear in the dashboard, in REST, and in
+// Prometheus as flink_taskmanager_job_task_operator_<name>:
 //
 //	func (f *parser) Open(ctx *stream.RuntimeContext) error {
 //		m := ctx.Metrics().Group("parser", "")
@@ -105,21 +106,20 @@ func (c *RuntimeContext) ForwardLatency(m *operator.LatencyMarker) {
 //		return nil
 //	}
 //
-// What it returns is for the task's goroutine: registered once, where the function opens, and used per record without a
-// lock. Of what is not registered nobody pays anything.
+// Register metrics once, in Open. Updates take no lock, so make them only on the task's goroutine.
 func (c *RuntimeContext) Metrics() operator.MetricGroup { return c.op.Task.Metrics(c.op.Operator) }
 
-// Counter registers a metric that counts: Metrics().Counter(name).
+// Counter is short for Metrics().Counter(name).
 func (c *RuntimeContext) Counter(name string) *operator.Counter {
 	return c.op.Task.Metrics(c.op.Operator).Counter(name)
 }
 
-// Gauge registers a metric whose value is asked for: Metrics().Gauge(name, value). value is called on any goroutine.
+// Gauge is short for Metrics().Gauge(name, value). value may be called on any goroutine.
 func (c *RuntimeContext) Gauge(name string, value func() float64) {
 	c.op.Task.Metrics(c.op.Operator).Gauge(name, value)
 }
 
-// OperatorState is the state of this subtask that belongs to no key, for the handles of package state.
+// OperatorState is this subtask's operator state, for the handles of package state.
 func (c *RuntimeContext) OperatorState() *state.Operator {
 	if c.states == nil {
 		c.states = new(state.Operator)

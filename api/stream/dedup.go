@@ -8,9 +8,8 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// Distinct lets the first record of each key through and drops the others. It remembers keys for ever unless a time to
-// live is given: stream.Distinct(events, state.TTL(time.Hour)) lets another one through an hour after the last one that
-// went through.
+// Distinct emits the first record of each key and drops the others. It remembers keys forever unless it has a TTL:
+// stream.Distinct(events, state.TTL(time.Hour)) emits a key again one hour after it was last emitted.
 func Distinct[K comparable, T any](in *Keyed[K, T], options ...state.Option) *Stream[T] {
 	return (*Stream[T])(in.flow().distinct(options))
 }
@@ -25,9 +24,9 @@ func (f *flow) distinct(options []state.Option) *flow {
 	return f.transform(spec)
 }
 
-// Earliest is Distinct in event time: of each key it lets the record with the least event time through, the first to
-// come of equal ones, once the watermark has reached that time. A record before the watermark is late: it is dropped
-// and counted (numLateRecordsDropped), or goes to LateFirst, unless its key has been through anyway.
+// Earliest is Distinct in event time. It emits each key's record with the smallest timestamp, or the first of equal
+// ones, once the watermark reaches that time. A record behind the watermark is late, unless its key was already
+// emitted. It is dropped and reported (numLateRecordsDropped), or goes to LateFirst.
 func Earliest[K comparable, T any](in *Keyed[K, T], options ...state.Option) *Stream[T] {
 	return (*Stream[T])(in.flow().earliest(reflect.TypeFor[timed[T]](), options))
 }
@@ -39,14 +38,14 @@ func (f *flow) earliest(entry reflect.Type, options []state.Option) *flow {
 	return f.transform(operators.Spec{Verb: "Earliest", Output: f.typ, Emits: operators.Stored, New: create})
 }
 
-// Latest keeps the record with the greatest event time of each key, the last to come of equal ones or if they have no
-// event time. It emits each record that becomes the latest, or with AtEnd one per key when a bounded input has ended;
-// in mode Batch AtEnd is the default.
+// Latest keeps each key's record with the highest timestamp. Among equal or missing timestamps, the last to arrive
+// wins. It emits each record that becomes the latest, or with AtEnd one per key at the end of bounded input. AtEnd is
+// the default in Batch mode.
 func Latest[K comparable, T any](in *Keyed[K, T], when ...When) *Stream[T] {
 	return (*Stream[T])(in.flow().latest("Latest", when, operators.Latest{Timed: reflect.TypeFor[timed[T]]()}))
 }
 
-// LatestBy is Latest by what by returns instead of event time.
+// LatestBy is Latest ordered by the result of by instead of event time.
 func LatestBy[K comparable, T any, O cmp.Ordered](in *Keyed[K, T], by func(T) O, when ...When) *Stream[T] {
 	in.flow().requireFunction("LatestBy", by)
 	return (*Stream[T])(in.flow().latest("LatestBy", when, operators.Latest{

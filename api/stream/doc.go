@@ -1,39 +1,33 @@
-// Package stream is the DataStream API: free functions over Stream[T] build a graph of typed operators, and run
-// nothing. api/job runs it.
+// Package stream is the DataStream API. Its functions build a graph of typed operators, which api/job runs.
 //
 //	func build(env *stream.Env) {
-//		lines := stream.From(env, file.Lines("alice.txt"))
+//		lines := stream.From(env, collection.Of("to be", "or not to be"))
 //		words := stream.FlatMap(lines, strings.FieldsSeq)
 //		counts := stream.Count(stream.KeyBy(words, strings.ToLower)).UID("count")
 //		stream.To(counts, stdio.Print)
 //	}
 //
-// Verbs are functions stream.Verb(input, how); settings such as UID, Name or Parallelism are methods of what a verb
-// returns. Faults of a program are collected, each with file and line of its verb, and reported together by
-// Env.StreamGraph.
+// Transformations are functions that take their input stream first. Settings such as UID, Name and Parallelism are
+// methods of the result. Env.StreamGraph reports all validation errors together, each with its file and line.
+//
+// An attempt is one run of a subtask. When it fails, the restart strategy decides whether the job resumes from its
+// latest checkpoint.
 //
 // # Ownership of records
 //
-// Records are values. A function may change and keep the record that it gets, with its slices, maps and pointers, and
-// may reuse the memory of a record once it has emitted it. The runtime makes the deep copies that this takes; types made
-// of numbers, strings and times need none. Env.ObjectReuse turns them off within a chain.
+// Records are values. A function may change and keep its input, including slices, maps and pointers, and may reuse a
+// record's memory after emitting it. The runtime makes the necessary deep copies; types made of numbers, strings and
+// times need none. Env.ObjectReuse turns them off within a chain.
 //
-// The pointer that a Ref form or Writer.Write gets is valid during the call only. Key selectors, partitioners, timestamp
-// functions and comparators must neither change nor keep a record. Use strings.Clone on a short string that you keep for
-// long, because it may hold a whole network frame in memory.
+// The pointer passed to a Ref variant or to Writer.Write is valid only during the call. Key selectors, partitioners,
+// timestamp functions and comparators must neither change nor keep a record. Use strings.Clone on a short string that
+// you keep for long, because it may hold a whole network frame in memory.
 //
 // # Functions and subtasks
 //
-// A function runs in every subtask of its operator, each on the goroutine of its task; what it captures is shared by
-// the subtasks of one process and must be read-only or synchronized. Work that needs fields of its own is an object
-// (Processor, RichParallelSinkFunction ...): each subtask works on its own copy, made before Open. CloneObject says
-// what is copied; the copy of a sink is shallow.
+// A function runs in every subtask of its operator, on the task's goroutine. The subtasks of a process share whatever
+// it captures, which must be read-only or synchronized. For per-subtask fields, use a function object such as a
+// Processor: each subtask gets its own copy before Open. CloneObject describes the copy; that of a sink is shallow.
 //
-// # Reading order
-//
-// env.go (Env and its settings), stream.go (Stream, its settings and the exchange verbs), verbs.go, keyed.go,
-// process.go with object.go and timers.go, connect.go, broadcast.go, policy.go (records that fail), source.go and
-// sink.go (what connectors implement), context.go and accumulator.go (what functions see at run time), transform.go
-// and library.go (for libraries of operators). The package is used by one goroutine while the graph is built; the
-// operators, which are in internal/operators, then run on the goroutine of their task.
+// Build a graph on one goroutine.
 package stream

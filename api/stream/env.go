@@ -7,12 +7,12 @@ import (
 	"github.com/flink-go/flink-go/graph"
 )
 
-// DefaultBufferTimeout is the longest wait of a record in a part-filled buffer unless set otherwise: long enough to
-// gather records at high rates, short enough not to be seen in latencies.
+// DefaultBufferTimeout is the default for the longest wait of a record in a partly filled buffer. It is long enough to
+// batch records at high rates without adding noticeable latency.
 const DefaultBufferTimeout = 150 * time.Microsecond
 
-// Env is what a program builds its graph in. One goroutine uses it. Its settings hold for the whole job and return
-// the Env; they win over the configuration (Flink's precedence).
+// Env is the execution environment in which a program builds its graph, on one goroutine. Its settings apply to the
+// whole job, override the configuration and return the Env.
 type Env struct {
 	name   string
 	config graph.JobConfig
@@ -24,9 +24,8 @@ type Env struct {
 	onError           ErrorPolicy
 }
 
-// NewEnv begins a program. settings are configuration keys that stand for what the program does not set:
-// parallelism.default, pipeline.max-parallelism, restart-strategy.type and so on; other keys are ignored. api/job
-// calls it for programs that it runs.
+// NewEnv creates an environment. settings holds defaults as configuration keys, such as parallelism.default and
+// restart-strategy.type; unrelated keys are ignored. api/job calls it for the programs that it runs.
 func NewEnv(name string, settings map[string]string) *Env {
 	e := &Env{name: name, config: graph.JobConfig{
 		Parallelism:   1,
@@ -71,8 +70,8 @@ func (e *Env) MaxParallelism(n int) *Env {
 	return e
 }
 
-// BufferTimeout sets the longest wait of a record in a part-filled buffer. 0 flushes whenever a task is idle: lowest
-// latency, most work per record.
+// BufferTimeout sets the longest wait of a record in a partly filled buffer. 0 flushes whenever a task is idle, which
+// gives the lowest latency at the highest cost per record.
 func (e *Env) BufferTimeout(d time.Duration) *Env {
 	if d < 0 {
 		e.fault("buffer timeout %v: want at least 0", d)
@@ -81,8 +80,8 @@ func (e *Env) BufferTimeout(d time.Duration) *Env {
 	return e
 }
 
-// LatencyInterval sets the time between two latency markers of each source, which measure how long records take to each operator
-// (docs/metrics.md); 0 means none. Without it the configuration says, by metrics.latency.interval.
+// LatencyInterval sets the time between a source's latency markers (docs/metrics.md); 0 disables them. It overrides
+// metrics.latency.interval.
 func (e *Env) LatencyInterval(d time.Duration) *Env {
 	if d < 0 {
 		e.fault("latency interval %v: want at least 0", d)
@@ -93,7 +92,7 @@ func (e *Env) LatencyInterval(d time.Duration) *Env {
 	return e
 }
 
-// RestartStrategy says whether and when the job runs again after a failure.
+// RestartStrategy sets whether and when the job restarts after a failure.
 func (e *Env) RestartStrategy(s RestartStrategy) *Env {
 	if s.Type == "" {
 		e.fault("restart strategy: make one with NoRestart, FixedDelay, FailureRate or ExponentialDelay")
@@ -102,7 +101,7 @@ func (e *Env) RestartStrategy(s RestartStrategy) *Env {
 	return e
 }
 
-// RuntimeMode is what a job does with bounded input.
+// RuntimeMode selects streaming or batch semantics.
 type RuntimeMode string
 
 // The runtime modes.
@@ -111,10 +110,10 @@ const (
 	Batch     RuntimeMode = "BATCH"
 )
 
-// RuntimeMode chooses between Streaming, the default, and Batch, in which keyed aggregates that say nothing else emit
-// final values only, as Flink documents it. Both exchange records as they come; an aggregate over an unbounded source
-// emits nothing in Batch. Where Batch merges bounded streams, by Union or in an operator with two inputs, it sorts
-// their records by event time, so that no result depends on which input is faster.
+// RuntimeMode chooses between Streaming, the default, and Batch. In Batch mode, keyed aggregates by default emit only
+// final values, and thus nothing for an unbounded source. Exchanges are pipelined in both modes. Where bounded streams
+// merge, in a Union or a two-input operator, Batch mode sorts their records by event time, so that no result depends on
+// which input is faster.
 func (e *Env) RuntimeMode(m RuntimeMode) *Env {
 	if m != Streaming && m != Batch {
 		e.fault("runtime mode %q: want %s or %s", m, Streaming, Batch)
@@ -123,17 +122,17 @@ func (e *Env) RuntimeMode(m RuntimeMode) *Env {
 	return e
 }
 
-// StateBackend says where the keyed state of a job is kept.
+// StateBackend selects where keyed state is kept.
 type StateBackend string
 
 // The state backends.
 const (
-	HashMap StateBackend = "hashmap" // in memory: the faster one
-	Pebble  StateBackend = "pebble"  // on local disk, with what was used last in memory: for state larger than memory
+	HashMap StateBackend = "hashmap" // in memory, which is faster
+	Pebble  StateBackend = "pebble"  // on local disk with a cache, for state larger than memory
 )
 
-// StateBackend chooses where keyed state is kept. Without it the configuration does, by state.backend.type: that of the
-// client or else that of the cluster, which is HashMap unless set.
+// StateBackend sets the state backend. It overrides state.backend.type in the client's and the cluster's configuration,
+// whose default is HashMap.
 func (e *Env) StateBackend(b StateBackend) *Env {
 	if b != HashMap && b != Pebble {
 		e.fault("state backend %q: want %s or %s", b, HashMap, Pebble)
@@ -165,10 +164,10 @@ func (e *Env) Params(params map[string]string) *Env {
 	return e
 }
 
-// Config returns the settings in force.
+// Config returns the effective settings.
 func (e *Env) Config() graph.JobConfig { return e.config }
 
-// RestartStrategy says whether and when a failed job runs again.
+// RestartStrategy decides whether and when a failed job restarts.
 type RestartStrategy = graph.RestartStrategy
 
 // NoRestart lets the job fail with its first failure.
@@ -191,7 +190,7 @@ func ExponentialDelay(initial, limit time.Duration) RestartStrategy {
 		ResetThreshold: time.Hour, Jitter: 0.1}
 }
 
-// StreamGraph returns what the program built, or all of its faults as a graph.Faults. It is called once, when the
+// StreamGraph returns the program's graph, or all its validation errors as a graph.Faults. Call it once, when the
 // program is complete.
 func (e *Env) StreamGraph() (*graph.StreamGraph, error) {
 	sg := &graph.StreamGraph{Name: e.name, Config: e.config}

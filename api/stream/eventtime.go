@@ -12,13 +12,12 @@ import (
 	"github.com/flink-go/flink-go/internal/sources"
 )
 
-// DefaultIdle is how long a split may be silent before it no longer holds back event time, unless set by
-// WatermarkStrategy.Idle.
+// DefaultIdle is the default idleness timeout: the time without records after which a split stops holding back the
+// watermark. See WatermarkStrategy.Idle.
 const DefaultIdle = time.Minute
 
-// WatermarkStrategy says what the event time of a record is and how far event time has come. Make one with Timestamps,
-// TimestampsMillis or SourceTime; its methods return a changed copy. As it is, event time never goes back within a
-// split: the watermark follows the latest record.
+// WatermarkStrategy assigns timestamps and generates watermarks. Create one with Timestamps, TimestampsMillis or
+// SourceTime; its methods return a modified copy. By default it expects ascending timestamps within each split.
 type WatermarkStrategy[T any] struct {
 	millis func(*T) int64 // nil: the source's own
 	rules  watermarkRules
@@ -40,30 +39,29 @@ func (r *watermarkRules) require(ok bool, format string, args ...any) bool {
 	return ok
 }
 
-// WatermarkGenerator is an own rule for watermarks. Each split of a source has a generator, so that its fields are of
-// one split; it runs on the task's goroutine.
+// WatermarkGenerator generates custom watermarks. Each split of a source has its own generator, which runs on the
+// task's goroutine.
 //
-// A watermark says that no record of an earlier or equal event time will follow. One that is not later than those
-// before it is ignored: event time never goes back. operator.MaxWatermark, which means the end of input, counts as the
-// instant before it, because more records may follow.
+// A watermark declares that no record with an earlier or equal timestamp will follow. One that does not advance is
+// ignored. operator.MaxWatermark, which marks the end of input, is lowered by one, because more records may follow.
 type WatermarkGenerator[T any] interface {
-	// OnRecord sees each record of the split before it travels on; ts is its event time. What it emits follows the
-	// record at once.
+	// OnRecord is called with each record of the split and its timestamp, before the record goes downstream. A
+	// watermark that it emits directly follows the record.
 	OnRecord(v *T, ts int64, out *WatermarkOutput)
-	// OnPeriodic is called from time to time, see Env.AutoWatermarkInterval.
+	// OnPeriodic is called periodically; see Env.AutoWatermarkInterval.
 	OnPeriodic(out *WatermarkOutput)
 }
 
-// WatermarkOutput takes what a WatermarkGenerator has to say about its split.
+// WatermarkOutput receives the watermarks and idleness of a WatermarkGenerator's split.
 type WatermarkOutput sources.GeneratorOutput
 
-// Emit says that event time has come to watermark, in milliseconds since 1970.
+// Emit advances the watermark, in Unix milliseconds.
 func (o *WatermarkOutput) Emit(watermark int64) { (*sources.GeneratorOutput)(o).Emit(watermark) }
 
-// Idle says that the split does not hold back event time until its next record.
+// Idle marks the split as idle: it does not hold back the watermark until its next record.
 func (o *WatermarkOutput) Idle() { (*sources.GeneratorOutput)(o).Idle() }
 
-// Timestamps takes the event time of a record from the record.
+// Timestamps extracts the event time from each record.
 func Timestamps[T any](of func(T) time.Time) WatermarkStrategy[T] {
 	if of == nil {
 		return TimestampsMillis[T](nil)
@@ -71,7 +69,7 @@ func Timestamps[T any](of func(T) time.Time) WatermarkStrategy[T] {
 	return TimestampsMillis(func(v *T) int64 { return of(*v).UnixMilli() })
 }
 
-// TimestampsMillis is Timestamps for records that hold milliseconds since 1970, and without a copy of the record.
+// TimestampsMillis is Timestamps for Unix milliseconds, without copying the record.
 func TimestampsMillis[T any](of func(*T) int64) WatermarkStrategy[T] {
 	s := SourceTime[T]()
 	s.millis, s.rules.SourceTime = of, false
@@ -86,7 +84,7 @@ func SourceTime[T any]() WatermarkStrategy[T] {
 	return WatermarkStrategy[T]{rules: rules}
 }
 
-// OutOfOrder lets records come up to d later than the latest one: the watermark stays d and a millisecond behind it.
+// OutOfOrder sets bounded out-of-orderness: the watermark trails the highest timestamp by d plus one millisecond.
 func (s WatermarkStrategy[T]) OutOfOrder(d time.Duration) WatermarkStrategy[T] {
 	s.rules.delayed = s.rules.require(d >= 0, "OutOfOrder(%v): want at least 0", d)
 	s.rules.Delay = d.Milliseconds()
@@ -124,7 +122,7 @@ func (f punctuated[T]) OnRecord(v *T, ts int64, out *WatermarkOutput) {
 
 func (punctuated[T]) OnPeriodic(*WatermarkOutput) {}
 
-// Generator makes watermarks by an own rule: one generator for each split.
+// Generator uses a custom WatermarkGenerator, one per split.
 func (s WatermarkStrategy[T]) Generator(generator func() WatermarkGenerator[T]) WatermarkStrategy[T] {
 	s.rules.require(generator != nil, "Generator: the function is nil")
 	s.rules.NewGenerator = func() sources.Generator { return periodicGenerator(generator()) }
@@ -139,18 +137,17 @@ func periodicGenerator(g interface{ OnPeriodic(*WatermarkOutput) }) sources.Gene
 	return sources.Generator{Typed: g, Periodic: periodic}
 }
 
-// Idle sets how long a split may be silent before it no longer holds back event time; 0: it holds it back for ever.
-// Time that the split could not be read, because what follows is slow or because it is ahead of its group, does not
-// count. Records of a split that wakes behind the watermark are late.
+// Idle sets the idleness timeout, after which a split without records stops holding back the watermark; 0 disables it.
+// Backpressure and alignment pauses do not count. If the split resumes behind the watermark, its records are late.
 func (s WatermarkStrategy[T]) Idle(after time.Duration) WatermarkStrategy[T] {
 	s.rules.require(after >= 0, "Idle(%v): want at least 0", after)
 	s.rules.Idle = after
 	return s
 }
 
-// Align stops reading splits while their watermark is more than maxDrift ahead of the earliest in the group: that of
-// all splits, in all subtasks, of all sources of the job that name the group. What joins a fast and a slow source then
-// keeps little of the fast one. Silent splits do not count once they are idle, nor do those that have ended.
+// Align enables watermark alignment. It pauses each split whose watermark is more than maxDrift ahead of the minimum
+// over all splits of the sources in the group. This bounds the state of an operator that joins a fast and a slow
+// source. Idle and ended splits do not count.
 func (s WatermarkStrategy[T]) Align(group string, maxDrift time.Duration) WatermarkStrategy[T] {
 	s.rules.require(group != "", "Align: the group has no name")
 	s.rules.require(maxDrift >= time.Millisecond, "Align(%s, %v): want a drift of at least 1ms", group, maxDrift)
@@ -158,16 +155,17 @@ func (s WatermarkStrategy[T]) Align(group string, maxDrift time.Duration) Waterm
 	return s
 }
 
-// EventTime gives records their event time and the stream its watermarks.
+// EventTime assigns timestamps and generates watermarks.
 //
-// Directly after From it changes the source, as its settings do, and so for all who read it: there is a watermark for
-// each split, and that of a subtask is the least of its splits. Settings of what EventTime returns are then those of
-// the source. Anywhere else, and the second time, it is an operator: event time and watermarks from further up end
-// there. While the operator is chained to the source, as after a Map or Filter, it also has a watermark for each split.
-// In another task it cannot tell splits apart, and holds the watermark back while a bounded source has several left.
+// Directly after From it becomes part of the source, for all its consumers, and settings on the result apply to the
+// source. Each split then has a watermark, and a subtask emits the minimum.
 //
-// A watermark follows when event time has moved: at once when there is nothing more to read, but not more often than
-// Env.AutoWatermarkInterval says. In mode Batch there is only the last one, at the end: no record is late.
+// Elsewhere, or when applied a second time, it is an operator that replaces upstream timestamps and watermarks. While
+// chained to the source, as after a Map or Filter, it still has a watermark per split. In another task it cannot tell
+// splits apart, and holds the watermark back while a bounded source has several left.
+//
+// A new watermark is emitted as soon as no records are ready; see Env.AutoWatermarkInterval. Batch mode emits only the
+// final watermark, so no record is late.
 func EventTime[T any](s *Stream[T], strategy WatermarkStrategy[T]) *Stream[T] {
 	rules, millis := &strategy.rules, strategy.millis
 	rules.check(s.env)
@@ -219,9 +217,9 @@ func (e *Env) pace() sources.Pace {
 	return sources.PaceOf(e.watermarkInterval, e.config.RuntimeMode == string(Batch))
 }
 
-// AutoWatermarkInterval sets the time between two watermarks of a source or EventTime, as pipeline.auto-watermark-interval
-// does. 0 leaves only those that records carry (WatermarkStrategy.Punctuated and OnRecord of a generator). Unless set,
-// a watermark is sent when there is nothing more to read, at most every millisecond, and every 5 ms while there is.
+// AutoWatermarkInterval sets the time between watermarks, like pipeline.auto-watermark-interval. 0 leaves only
+// punctuated watermarks, from WatermarkStrategy.Punctuated or a generator's OnRecord. By default a watermark is emitted
+// when no records are ready, at most every millisecond, and every 5 ms during a backlog.
 func (e *Env) AutoWatermarkInterval(d time.Duration) *Env {
 	if d < 0 {
 		e.fault("auto watermark interval %v: want at least 0", d)

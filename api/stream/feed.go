@@ -9,18 +9,17 @@ import (
 	"github.com/flink-go/flink-go/internal/sources"
 )
 
-// Feed puts records into one subtask of a source in the place of its readers: how streamtest tests a program. The
-// source's event time works as it always does. Its methods are called on the task's goroutine; what they put in is read
-// by the next Poll.
+// Feed replaces the readers of a source subtask, so that streamtest can inject records. The source's watermark strategy
+// still applies. Its methods are called on the task's goroutine, and the next Poll reads their input.
 type Feed interface {
-	// Put adds a record with an event time in milliseconds, NoTimestamp for none. An error says that v is not of the
-	// source's record type.
+	// Put adds a record with a timestamp in milliseconds, or NoTimestamp. It fails if v is not of the source's record
+	// type.
 	Put(v any, ts int64) error
-	// Watermark says that event time has come to ts; one that does not move it is ignored.
+	// Watermark advances the watermark to ts. One that does not advance is ignored.
 	Watermark(ts int64)
-	// Idle says that the source does not hold back event time until its next record.
+	// Idle marks the source as idle until its next record.
 	Idle()
-	// End says that nothing follows.
+	// End ends the input.
 	End()
 }
 

@@ -8,23 +8,21 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// JoinInterval says how far apart in event time the records that IntervalJoin brings together may be. Between makes
-// one.
+// JoinInterval bounds the event-time distance between the records that IntervalJoin pairs. Between creates one.
 type JoinInterval struct {
 	lower, upper         time.Duration
 	noLower, noUpper, ok bool
 }
 
-// Between allows a record of the second stream to have an event time from that of the first plus lower to that of the
-// first plus upper, both included. Either may be negative.
+// Between pairs records with first+lower <= second <= first+upper in event time. Either bound may be negative.
 func Between(lower, upper time.Duration) JoinInterval {
 	return JoinInterval{lower: lower, upper: upper, ok: true}
 }
 
-// LowerExclusive leaves out records that are exactly lower apart.
+// LowerExclusive excludes the lower bound.
 func (i JoinInterval) LowerExclusive() JoinInterval { i.noLower = true; return i }
 
-// UpperExclusive leaves out records that are exactly upper apart.
+// UpperExclusive excludes the upper bound.
 func (i JoinInterval) UpperExclusive() JoinInterval { i.noUpper = true; return i }
 
 // millis is the interval in whole milliseconds, both ends included.
@@ -54,8 +52,8 @@ func (i JoinInterval) fault() string {
 	}
 }
 
-// JoinProcessor makes of two records that belong together what it likes. Each subtask works on its own copy of the
-// object, see CloneObject. It may also be an Opener and an io.Closer. An error fails the attempt.
+// JoinProcessor processes each pair of an interval join. Each subtask works on its own copy of the object; see
+// CloneObject. It may also be an Opener and an io.Closer. An error fails the attempt.
 type JoinProcessor[K comparable, A, B, U any] interface {
 	Join(ctx *JoinContext[K, U], first A, second B) error
 }
@@ -73,9 +71,10 @@ func (c *JoinContext[K, U]) FirstTimestamp() int64 { return c.first }
 // SecondTimestamp is the event time of the record of the second stream in milliseconds.
 func (c *JoinContext[K, U]) SecondTimestamp() int64 { return c.second }
 
-// IntervalJoin calls f for each pair of records of one key whose event times are within the interval. A pair has the
-// later of the two times. Records wait in keyed state until the watermark says that no partner can come. A record
-// before the watermark is late: it is dropped and counted (numLateRecordsDropped), or goes to LateFirst or LateSecond.
+// IntervalJoin calls f for each pair of records with the same key whose timestamps are within the interval. A result
+// has the later of the two timestamps. Records stay in keyed state until the watermark rules out further matches. A
+// record behind the watermark is late: it is dropped and reported (numLateRecordsDropped), or goes to LateFirst or
+// LateSecond.
 //
 //	paid := stream.IntervalJoin(orders, payments, stream.Between(0, time.Hour), func(o Order, p Payment) Paid { ... })
 func IntervalJoin[K comparable, A, B, U any](first *Keyed[K, A], second *Keyed[K, B], within JoinInterval, f func(A, B) U) *Stream[U] {

@@ -5,9 +5,9 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// Join calls f for each pair of records of one key, whenever they come: each record meets all of the other input that
-// came before it. Both inputs are kept for ever unless a time to live is given: stream.Join(a, b, f, state.TTL(time.Hour)).
-// A pair has the event time of the record that came last.
+// Join is a regular inner join: it pairs each record with all earlier records of the other input that have its key.
+// Both inputs are kept forever unless there is a TTL: stream.Join(a, b, f, state.TTL(time.Hour)). A result has the
+// timestamp of the record that arrived last.
 func Join[K comparable, A, B, U any](first *Keyed[K, A], second *Keyed[K, B], f func(A, B) U, options ...state.Option) *Stream[U] {
 	in := first.flow()
 	in.requireFunction("Join", f)

@@ -16,7 +16,8 @@ type Keyed[K comparable, T any] struct {
 	selector *operators.Key // key without type parameters
 }
 
-// KeyBy gives each record a key. K must mean the same in every process: no pointers, interfaces or channels.
+// KeyBy partitions a stream by key. K must have the same meaning in every process, so it cannot contain pointers,
+// interfaces or channels.
 func KeyBy[T any, K comparable](s *Stream[T], key func(T) K) *Keyed[K, T] {
 	s.flow().requireFunction("KeyBy", key)
 	k := keyedBy(key)
@@ -37,9 +38,9 @@ func keyedBy[T any, K comparable](key func(T) K) *Keyed[K, T] {
 	return &Keyed[K, T]{key: func(v *T) K { return key(*v) }, selector: selector}
 }
 
-// ReinterpretAsKeyed is KeyBy for a stream whose records are in the subtask of their key already, as Flink's reinterpretAsKeyedStream: they stay where
-// they are, and no network is between. So are those of a pipeline whose publisher has a netty.KeyedSink of the same key. The type of the key and the
-// number of key groups (MaxParallelism) must be those by which the stream was divided, and the source, this and what reads the result one chain.
+// ReinterpretAsKeyed is KeyBy without a shuffle, for a stream that is already partitioned by key, like Flink's
+// reinterpretAsKeyedStream. An example is a pipeline whose publisher uses a netty.KeyedSink with the same key. The key
+// type and MaxParallelism must match the original partitioning, and the source must be chained with the keyed operator.
 // A record that belongs to another subtask fails the job.
 func ReinterpretAsKeyed[T any, K comparable](s *Stream[T], key func(T) K) *Keyed[K, T] {
 	k := keyedBy(key)
@@ -63,5 +64,5 @@ func (k *Keyed[K, T]) flow() *flow { return k.stream.flow().withKey(k.selector) 
 
 func (k *Keyed[K, T]) keyed() *Keyed[K, T] { return k }
 
-// Stream returns the records partitioned by key, for verbs that do not ask for the key.
+// Stream returns the partitioned records, for transformations that take no key.
 func (k *Keyed[K, T]) Stream() *Stream[T] { return k.stream }

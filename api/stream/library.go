@@ -8,14 +8,13 @@ import (
 
 // What libraries of operators need besides Transform and Transform2 while the program is built.
 
-// Fault reports that the program cannot run, with the place of the verb that it called: for what a library finds wrong
-// with the arguments of its verbs.
+// Fault lets an operator library report a validation error at the caller of its transformation.
 func Fault[K comparable, T any](in Input[K, T], format string, args ...any) {
 	in.keyed().stream.env.fault(format, args...)
 }
 
-// Unkeyed takes a keyed input apart: the records where they are made, before the exchange by key, and their keys. It
-// is for operators that make less of the records before they travel. key is nil for a stream without key.
+// Unkeyed returns a keyed input's stream upstream of the shuffle and its key selector, for operators that
+// pre-aggregate. key is nil for a non-keyed stream.
 func Unkeyed[K comparable, T any](in Input[K, T]) (s *Stream[T], key func(*T) K) {
 	k := in.keyed()
 	if k.key == nil {
@@ -36,12 +35,12 @@ func Alongside[T, U any](out *Stream[U], in *Stream[T]) {
 	}
 }
 
-// InFront says that the operator of in is a part of what the verb of out does: the error policy and the dead letters of
-// out are those of both.
+// InFront declares the operator of in a part of the transformation that returned out, so that both share its error
+// policy and dead letters.
 func InFront[T, U any](out *Stream[U], in *Stream[T]) { out.flow().made().inFront = in.flow().made() }
 
-// At calls fn on the task's goroutine as soon as the processing time is at or after t; stop forgets it. It is for
-// authors of operators.
+// At calls fn on the task's goroutine once processing time reaches t; stop cancels the call. It is for authors of
+// operators.
 func (c *RuntimeContext) At(t time.Time, fn func()) (stop func()) { return c.op.Task.At(t, fn) }
 
 // Untyped returns a stream without its type parameters. It serves the operator packages of this module, such as window;

@@ -10,7 +10,7 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// Opener is for objects with something to prepare in each subtask. Open runs before the first record.
+// Opener is an optional interface for function objects. Open runs in each subtask before the first record.
 type Opener interface {
 	Open(ctx *RuntimeContext) error
 }

@@ -42,9 +42,9 @@ func CheckpointCompleted(ctx *RuntimeContext, checkpoint int64, object any) erro
 // CloseObject closes an object that is an io.Closer.
 func CloseObject(ctx *RuntimeContext, object any) error { return shut(ctx, object) }
 
-// Inner returns the setup of an operator that runs within that of s: its main output goes to out, and all else, key,
-// state and side outputs, is that of s. out gets the control elements that Pass, PassIdle and PassEnd hand on; the side
-// outputs have got them already.
+// Inner returns the setup of an operator nested in that of s. It shares the key, state and side outputs of s, and its
+// main output goes to out. out also receives the control elements from Pass, PassIdle and PassEnd, which the side
+// outputs have already received.
 func Inner[K comparable, U, V any](s *Setup[K, U], out operator.Node[V]) *Setup[K, V] {
 	c := newContext[K, V](s.base.WithOutput(operators.TypeOf[V](), out))
 	return &Setup[K, V]{Context: c, Out: out, Hash: s.Hash, State: s.State, outer: s.outer}

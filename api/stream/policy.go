@@ -13,21 +13,20 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// ErrorPolicy says what becomes of a record on which the functions of an operator fail, by an error or a panic.
+// ErrorPolicy decides what happens to a record for which a function returns an error or panics.
 type ErrorPolicy uint8
 
 const (
-	// Fail ends the attempt; the restart strategy says what follows. It is the default.
+	// Fail fails the attempt, and the restart strategy applies. It is the default.
 	Fail ErrorPolicy = iota
-	// Skip leaves the record out: it is counted in the metric numRecordsSkipped of the operator and in the job's
-	// result, and the first ones of each subtask are logged. What was emitted and what state was changed before the
-	// failure stays.
+	// Skip drops the record. It is counted in the metric numRecordsSkipped and in the job result, and a rate-limited
+	// warning is logged. Output and state changes made before the error remain.
 	Skip
 )
 
-// OnError sets what becomes of a record on which the operator's functions fail. It is about records: an error in Open,
-// in Finish or in a timer always fails the attempt. A key selector or partitioner behind the operator counts as its
-// function. See DeadLetters for failed records that somebody reads.
+// OnError sets the operator's error policy. It applies only to records: an error in Open, Finish or a timer always
+// fails the attempt. A key selector or partitioner directly downstream counts as part of the operator. To keep failed
+// records, use DeadLetters.
 func (s *Stream[T]) OnError(p ErrorPolicy) *Stream[T] {
 	if n := s.flow().configurable("OnError"); n != nil {
 		n.setOnError(p)
@@ -59,14 +58,14 @@ func (n *node) setOnError(p ErrorPolicy) {
 	}
 }
 
-// Letter is a record on which an operator failed, and how.
+// Letter is a dead letter: a record on which an operator failed, with the error.
 type Letter[T any] struct {
-	Record    T      // as it came in
+	Record    T      // the input record
 	Operator  string // name
 	UID       string // of the operator, "" if it has none
 	Subtask   int
 	Attempt   int   // of the subtask, from 0
-	Number    int64 // of the record among those that came to this input in this attempt, from 1; 0: not known
+	Number    int64 // position in this input and attempt, from 1; 0 if unknown
 	EventTime int64 // in milliseconds, NoTimestamp if it has none
 	Error     string
 	Stack     string // of a panic, beginning where it happened; else ""
@@ -84,16 +83,16 @@ func (l Letter[T]) String() string {
 	return fmt.Sprintf("%v: %s: %s", l.Record, where, l.Error)
 }
 
-// Operation is what a verb returned, a Stream or a StreamSink, as DeadLetters takes it.
+// Operation is the result of a transformation, a Stream or a StreamSink, as passed to DeadLetters.
 type Operation interface {
 	flow() *flow
 }
 
 func (s *StreamSink) flow() *flow { return &flow{env: s.node.env, parts: []part{{node: s.node}}} }
 
-// DeadLetters returns the records of type T on which the operator of out fails, instead of failing the attempt. T is
-// what the operator reads; of an operator that reads two types, each has dead letters of its own. Sources have dead
-// letters of type []byte, see BadRecord.
+// DeadLetters returns the records on which the operator of out fails, which then no longer fail the attempt. T is the
+// operator's input type; a two-input operator has dead letters for each type. The dead letters of a source are []byte;
+// see BadRecord.
 //
 //	parsed := stream.MapRef(lines, parse)
 //	stream.To(stream.DeadLetters[string](parsed), file.WriteJSON[stream.Letter[string]]("rejected"))
@@ -157,8 +156,8 @@ func (n *node) applyErrorPolicy() {
 	n.New = operators.Guarded(n.New, n.inputs, skip)
 }
 
-// BadRecord is the error of a Reader that could not make a record of a part of its input and can go on behind it. It
-// is the only error of a Reader to which the policy of the source applies.
+// BadRecord is the error of a Reader that could not decode a record but can continue after it. It is the only Reader
+// error to which the source's error policy applies.
 type BadRecord struct {
 	Raw []byte // what was read, for the dead letter; may be nil
 	Err error  // what is wrong with it, and where it is

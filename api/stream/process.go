@@ -9,19 +9,18 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// Processor is a function with everything: error, side outputs, the key, state, timers, and fields of its own. Each
-// subtask works on its own copy of the object, see CloneObject. A Processor may also be an Opener, an
-// io.Closer, and have any of
+// Processor is Flink's process function: an object with access to the key, state, timers and side outputs. Each subtask
+// works on its own copy; see CloneObject. A Processor may also implement Opener, io.Closer and any of
 //
 //	State() []state.Descriptor
 //	OnTimer(ctx *stream.Context[K, U], at time.Time) error
 //	OnProcessingTimer(ctx *stream.Context[K, U], at time.Time) error
 //	Finish(ctx *stream.Context[K, U]) error
 //
-// State lists the handles of the state that the object uses, see package state. OnTimer is called when the watermark
-// reaches a timer of Context.SetTimer, OnProcessingTimer when the clock reaches one of Context.SetProcessingTimer, each
-// with the key that set it. Finish is called after the last record and timer of a bounded input, or before the savepoint of
-// stop --drain; it has no key and may emit. An error of any of them fails the attempt.
+// State declares the object's state handles; see package state. OnTimer and OnProcessingTimer are called for the timers
+// of Context.SetTimer and Context.SetProcessingTimer, with the key that set them. Finish is called after the last
+// record and timer of bounded input, or before the savepoint of stop --drain; it has no key and may emit. An error from
+// any of them fails the attempt.
 type Processor[K comparable, T, U any] interface {
 	Process(ctx *Context[K, U], v T) error
 }
@@ -37,8 +36,7 @@ type NoKey struct{}
 
 func (s *Stream[T]) keyed() *Keyed[NoKey, T] { return &Keyed[NoKey, T]{stream: s} }
 
-// Context is what a Processor may use while it processes a record or a timer, besides the RuntimeContext. It is valid
-// during the call only.
+// Context is passed to a Processor for each record or timer, and is valid during the call. It embeds RuntimeContext.
 type Context[K comparable, U any] struct {
 	*RuntimeContext
 	base    *operators.Base

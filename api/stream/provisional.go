@@ -9,46 +9,48 @@ import (
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
-// ProvisionalReader is for the Readers of a Provisional source. What a reader has read stays provisional until the job that
-// sent it cannot take it back any more. The reader keeps the positions that it had in checkpoints for which that is not so, in
-// memory and in what Position returns, and says of each what became of it, by RuntimeContext.Settle or RuntimeContext.GoBack.
+// ProvisionalReader is the Reader of a Provisional source, whose records an upstream job can invalidate by a rollback.
+// The reader keeps its positions for all unsettled checkpoints, in memory and in Position, and resolves each with
+// RuntimeContext.Settle or RuntimeContext.GoBack.
 //
-// A reader that begins at a RestoredPosition does so, too, for the checkpoints that it finds there, also if they were settled before.
-// Next returns End only when all that was read is settled.
+// After a restore it does the same for the checkpoints in its RestoredPosition, even those settled before. Next returns
+// End only when everything read is settled.
 type ProvisionalReader interface {
 	Positioner
-	// Taken says that the next call of Position is for this checkpoint. It may never be complete; then a later one is.
+	// Taken announces that the next call of Position is for this checkpoint. If it never completes, a later one covers
+	// it.
 	// It is called even if the source is not Provisional.
 	Taken(checkpoint int64)
-	// Held says that a checkpoint is complete and not settled, and that the job goes back behind it only if this source says so: it has no other
-	// Provisional one. A notice may be lost.
+	// Held reports that a checkpoint is complete but not settled, and that only this source can roll the job back past
+	// it, because there is no other Provisional source. A notification may be lost.
 	Held(checkpoint int64)
 }
 
-// Settle says, for a Provisional source, that nothing that this subtask had read when the checkpoint, or an earlier one, was taken
-// will be taken back. Any goroutine: while a job stops with a savepoint, which waits for this, its readers are not called.
+// Settle declares that nothing this subtask of a Provisional source read up to the checkpoint can be invalidated. It
+// may be called from any goroutine, because readers are not polled while stop-with-savepoint waits for it.
 func (c *RuntimeContext) Settle(checkpoint int64) {
 	c.tellOfCheckpoint(&pb.SourceEvent{Event: &pb.SourceEvent_Settled{Settled: &pb.CheckpointSettled{Checkpoint: checkpoint}}})
 }
 
-// UpstreamCheckpoint says that another job, which this source reads, has just begun a checkpoint. This job takes its own shortly before the next ones of that job: what
-// it has read need not be kept for it then. Only one of its sources is listened to. Any goroutine.
+// UpstreamCheckpoint reports that the upstream job has just started a checkpoint. This job then schedules its own
+// checkpoints shortly before that job's, so the upstream job need not store records that were already read. Only one
+// source is followed. It may be called from any goroutine.
 func (c *RuntimeContext) UpstreamCheckpoint() {
 	c.tellOfCheckpoint(&pb.SourceEvent{Event: &pb.SourceEvent_Upstream{Upstream: &pb.UpstreamCheckpoint{}}})
 }
 
-// GoBack says, for a Provisional source, that this subtask has read what was taken back. The job forgets all checkpoints later than
-// this one, which is the latest for which that is not so, and restarts from the latest complete one that is left; 0: from where
-// the job began. GoBack waits for the end of this attempt and does not return: it ends the goroutine that called it, which is that of the task or one
-// of the reader's own.
+// GoBack rolls the job back because this subtask of a Provisional source has read invalidated records. checkpoint is
+// the latest unaffected one, or 0 for the job's initial state. The job discards all later checkpoints and restarts from
+// the latest remaining one. GoBack does not return: it waits for the attempt to end and then exits the calling
+// goroutine, which may be the task's or the reader's own.
 func (c *RuntimeContext) GoBack(checkpoint int64) {
 	c.tellOfCheckpoint(&pb.SourceEvent{Event: &pb.SourceEvent_Void{Void: &pb.CheckpointVoid{After: checkpoint}}})
 	<-c.Context().Done()
 	runtime.Goexit()
 }
 
-// FinalCheckpoint is the latest checkpoint that was final when this attempt began, RestoredCheckpoint or an earlier one; 0: none. What it covers is
-// to be committed at once, the rest when CheckpointListener hears that it is complete.
+// FinalCheckpoint is the latest checkpoint that was final when this attempt started: RestoredCheckpoint, an earlier
+// one, or 0. Commit what it covers at once, and the rest when CheckpointListener reports completion.
 func (c *RuntimeContext) FinalCheckpoint() int64 {
 	restored, _ := c.RestoredCheckpoint()
 	return min(restored, c.op.Restored.Final())

@@ -10,8 +10,7 @@ import (
 	"github.com/flink-go/flink-go/internal/serde"
 )
 
-// RichParallelSinkFunction is a sink as an object with fields (S-019 to S-025). Each subtask works on a shallow copy
-// of the object that the program gave.
+// RichParallelSinkFunction is a sink object. Each subtask works on a shallow copy of it.
 type RichParallelSinkFunction[T any] interface {
 	// Open runs before the first record.
 	Open(ctx *RuntimeContext) error
@@ -55,16 +54,16 @@ func (w richWriter[T]) Close() error { return w.f.Close() }
 
 func (w richWriter[T]) object() any { return w.f }
 
-// RichParallelSourceFunction is a source as an object that pushes records from a goroutine of its own. Each subtask
-// works on its own copy of the object, see CloneObject. One that is a CheckpointedFunction too can go on where it
-// stood, see SourceContext.Locked; any other is run from its beginning after a failure.
+// RichParallelSourceFunction is a source object that pushes records from its own goroutine. Each subtask works on its
+// own copy; see CloneObject. To resume after a failure it must be a CheckpointedFunction (see SourceContext.Locked).
+// Otherwise it starts from the beginning.
 type RichParallelSourceFunction[T any] interface {
 	// Open runs on the task's goroutine before Run.
 	Open(ctx *RuntimeContext) error
 	// Run collects records until the input ends, ctx.Context ends or Cancel was called. It runs on a goroutine of its
 	// own and may block. Its error fails the attempt.
 	Run(ctx *SourceContext[T]) error
-	// Cancel asks Run to return. Any goroutine.
+	// Cancel asks Run to return. It may be called from any goroutine.
 	Cancel()
 	// Close frees what Open made, after Run has returned.
 	Close() error
@@ -101,23 +100,23 @@ type SourceContext[T any] struct {
 // Context ends when Run must return.
 func (c *SourceContext[T]) Context() context.Context { return c.ctx }
 
-// Locked calls f while no checkpoint is taken: what f collects and what it changes of the object's fields is in the same
-// checkpoints. A source whose SnapshotState tells how far it has read collects and counts in one call:
+// Locked calls f under the checkpoint lock, so that a checkpoint includes both the records that f collects and its
+// changes to the object's fields, or neither:
 //
 //	ctx.Locked(func() {
 //		ctx.Collect(line)
 //		s.offset += len(line)
 //	})
 //
-// f must not wait for anything but Collect, and not call Locked. Run alone calls it, from one goroutine or more.
+// f must not block except in Collect, and must not call Locked. Only Run and its goroutines may call Locked.
 func (c *SourceContext[T]) Locked(f func()) {
 	c.r.lock()
 	defer c.r.unlock()
 	f()
 }
 
-// Collect emits a deep copy of a record, without event time. It waits while the job cannot take more; when the attempt
-// is over it drops the record.
+// Collect emits a deep copy of a record, without a timestamp. It blocks under backpressure, and drops the record if the
+// attempt has ended.
 func (c *SourceContext[T]) Collect(v T) { c.r.push(v, NoTimestamp) }
 
 // CollectWithTimestamp emits a record of this event time in milliseconds.

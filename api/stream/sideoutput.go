@@ -8,7 +8,7 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// SideOutputs is a Context, whatever its key and output: where an OutputTag emits.
+// SideOutputs is any Context that an OutputTag can emit to.
 type SideOutputs interface {
 	outputs() *operators.Base
 }
@@ -43,7 +43,7 @@ func sideTypeError(name string, emitted reflect.Type) error {
 		"the two must be the same", name, emitted)
 }
 
-// Read tells whether the program reads the side output: what Emit sends is dropped if not.
+// Read reports whether the program consumes the side output. If not, Emit drops its records.
 func (t OutputTag[T]) Read(ctx SideOutputs) bool { return ctx.outputs().Side(t.name) != nil }
 
 // SideOutput returns what the operator of main sends to tag. main is what Process or CoProcess returned.
@@ -51,8 +51,8 @@ func SideOutput[U, T any](main *Stream[U], tag OutputTag[T]) *Stream[T] {
 	return (*Stream[T])(main.flow().sideOutput(tag.name, operators.TypeOf[T]()))
 }
 
-// LateOutput returns the side output tag of the operator of out, to which it sends records of one of its inputs,
-// counted from 0, as they came: that T is their type is checked here. verb is what the program called, for its faults.
+// LateOutput returns the side output tag, to which the operator of out sends unchanged records of one input, counted
+// from 0. It checks that T is that input's type. verb names the transformation in validation errors.
 func LateOutput[T, U any](verb string, out *Stream[U], input int, tag OutputTag[T]) *Stream[T] {
 	return (*Stream[T])(out.flow().lateOutput(verb, input, tag.name, operators.TypeOf[T]()))
 }

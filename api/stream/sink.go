@@ -6,18 +6,18 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// Sink opens one subtask's end of where records go. Connectors are such functions or return one; a generic function
-// needs no type argument: stream.To(counts, stdio.Print). It runs on the task's goroutine when the task starts.
+// Sink opens the Writer of one subtask, on the task's goroutine when the task starts. A connector is such a function or
+// returns one. A generic function needs no type argument: stream.To(counts, stdio.Print).
 type Sink[T any] func(ctx *RuntimeContext) (Writer[T], error)
 
-// Writer writes the records of one subtask. All methods run on the task's goroutine; an error fails the attempt. One
-// that is nothing else writes at least once: what came after the last checkpoint before a failure comes again. See
-// Transactional for exactly once, and CheckpointedFunction for one that keeps state.
+// Writer writes the records of one subtask. All methods run on the task's goroutine, and an error fails the attempt. A
+// plain Writer is at-least-once: after a failure, the records since the last checkpoint are written again. See
+// Transactional for exactly-once output, and CheckpointedFunction for state.
 type Writer[T any] interface {
 	// Write takes one record. The pointer is valid during the call only; a copy of *v may be kept.
 	Write(v *T) error
-	// Flush makes what was written visible as far as the sink ever does that before Finish. It is called when the
-	// task has nothing else to do, before each checkpoint unless the Writer is Transactional, and after the last record.
+	// Flush writes out buffered records. It is called when the task is idle, before each checkpoint unless the Writer
+	// is Transactional, and after the last record.
 	Flush() error
 	// Close frees what Write uses. It is called once, also after a failure or a cancellation, when what is not
 	// flushed may be lost.
@@ -40,25 +40,26 @@ type BorrowingWriter interface {
 type TimedWriter[T any] interface {
 	// WriteTimed is called in place of Write. ts is the event time in milliseconds, or NoTimestamp.
 	WriteTimed(v *T, ts int64) error
-	// WriteWatermark says that no record of an earlier or equal event time will follow.
+	// WriteWatermark passes on a watermark: no record with an earlier or equal timestamp will follow.
 	WriteWatermark(ts int64) error
-	// WriteIdle says that event time need not wait for this subtask until its next record or watermark.
+	// WriteIdle marks this subtask as idle until its next record or watermark.
 	WriteIdle() error
 }
 
-// LatencyWriter is for a TimedWriter that takes latency markers on, too, behind the records that it has.
+// LatencyWriter is a TimedWriter that also forwards latency markers, after the records written so far.
 type LatencyWriter interface {
 	WriteLatency(m *operator.LatencyMarker)
 }
 
-// PatientWriter is for a Writer, or the object of RichSink, that has something to do after the last record and checkpoint, such as to
-// wait for who reads it. While Unfinished is true the task goes on with checkpoints and does not end. It is asked again whenever a function
-// given to RuntimeContext.Run has run. An attempt that begins after the last record calls Finish again. In a job without checkpoints Finish has to wait instead.
+// PatientWriter is a Writer, or the object of RichSink, that has work left after the last record and checkpoint, such
+// as waiting for its subscribers. While Unfinished returns true, the task keeps running and takes part in checkpoints.
+// Unfinished is checked again after each function passed to RuntimeContext.Run. An attempt that is restored after the
+// last record calls Finish again. In a job without checkpoints, Finish must block instead.
 type PatientWriter interface {
 	Unfinished() bool
 }
 
-// To writes a stream to a sink: an end of the program.
+// To writes a stream to a sink.
 func To[T any](s *Stream[T], sink Sink[T]) *StreamSink {
 	var n *node
 	n = s.flow().consume(graph.Sink, "To", nil, func(b *operators.Base) (operator.Instance, error) {

@@ -13,34 +13,35 @@ import (
 // NoTimestamp is the event time of a record that has none.
 const NoTimestamp = operator.NoTimestamp
 
-// Source describes where records come from; connectors return one. It is a value without state: what one subtask
-// needs is made when it runs, by Open or OpenSplit.
+// Source describes an input, and is what connectors return. It is stateless: Open or OpenSplit creates what a subtask
+// needs at run time.
 //
 // A source without Enumerate is uncoordinated: each subtask calls Open once and reads to the end. A source with
-// Enumerate is made of splits: subtask 0 discovers them, the JobMaster hands each to one reader, and a subtask reads
-// the splits that it was given, each through OpenSplit.
+// Enumerate consists of splits. Subtask 0 discovers them, the JobMaster assigns each to one subtask, and that subtask
+// reads it through OpenSplit.
 type Source[T any] struct {
 	Name    string // shown in plans; "Source" if empty
 	Bounded bool   // the input ends by itself
-	// Parallelism is the only one at which the source can run, 0 if any will do.
+	// Parallelism is the only parallelism that the source supports, or 0 for any.
 	Parallelism int
-	// Faults are what is wrong with the options that the connector was given. From reports each at its line.
+	// Faults are validation errors in the connector's options. From reports them with its caller's file and line.
 	Faults []string
 
 	// Open makes the reader of one subtask of an uncoordinated source, at RestoredPosition of ctx if there is one. It runs
 	// on the task's goroutine.
 	Open func(ctx *RuntimeContext) (Reader[T], error)
-	// Redistribute says that Open of an uncoordinated source can make readers of RestoredPositions when the parallelism
-	// has changed. Without it such a restore is refused.
+	// Redistribute declares that Open of an uncoordinated source can resume from RestoredPositions after a rescale.
+	// Without it such a restore is refused.
 	Redistribute bool
-	// Unrepeatable says why what was read cannot be read again, such as "a socket sends each line once". A job that takes
-	// checkpoints is warned of it when it is submitted.
+	// Unrepeatable explains why the input cannot be replayed, such as "a socket sends each line once". Submitting a job
+	// with checkpoints then prints a warning.
 	Unrepeatable string
-	// Provisional says that what readers have read may be taken back by the job that sent it, until they say otherwise: a
-	// checkpoint of the job is final, and effects are committed, only when all of them have settled it. Readers are
-	// ProvisionalReaders. The source has no splits, and its job must take checkpoints by itself.
+	// Provisional declares that an upstream job can invalidate records by a rollback. A checkpoint is then final, and
+	// its output committed, only when all readers have settled it. The readers must be ProvisionalReaders, the source
+	// must have no splits, and the job must take periodic checkpoints.
 	Provisional bool
-	// Topic is what the source reads of another job, if it does: a job must not read what it writes itself, see Pipelines.Reads.
+	// Topic is the pipeline topic that the source reads, if any. A job must not read its own output; see
+	// Pipelines.Reads.
 	Topic string
 
 	// Enumerate discovers splits and hands them to found, in as many calls as it likes. It runs in subtask 0 on a
@@ -77,17 +78,16 @@ type Source[T any] struct {
 type Split struct {
 	ID   string // unique within the source, the same at every discovery
 	Data []byte // for OpenSplit; the runtime does not look inside
-	// Position is where to go on, see Positioner; nil: at the beginning.
+	// Position is where to resume, or nil for the beginning; see Positioner.
 	Position []byte
 }
 
 // Reader reads records of one subtask or split. All methods run on the task's goroutine.
 type Reader[T any] interface {
-	// Next writes the next record over *v and returns its event time in milliseconds, or NoTimestamp, with Record.
-	// *v is a slot that is used again for every record: what is in it before the call is of no meaning, and Next
-	// sets all of it. Any other status says that there is none now; *v and ts are then ignored. Next must not block
-	// for long: a reader that waits returns Idle, waits on a goroutine of its own and calls RuntimeContext.Run.
-	// An error fails the attempt.
+	// Next stores the next record in *v and returns its timestamp in milliseconds, or NoTimestamp, with the status
+	// Record. *v is reused for every record, so Next must overwrite all of it. With any other status, *v is ignored.
+	// Next must not block for long: a reader that has to wait returns Idle, waits on its own goroutine and then calls
+	// RuntimeContext.Run. An error fails the attempt.
 	Next(v *T) (ts int64, s Status, err error)
 	// Close frees what Next uses. It is called once, also after a failure or a cancellation.
 	Close() error
@@ -133,10 +133,10 @@ const (
 	Record Status = 0  // *v is a record, call again
 	End    Status = -1 // there is no more
 	Idle   Status = -2 // call again after a function given to RuntimeContext.Run has run
-	// Mark says that ts is a watermark: no record of an earlier or equal event time will follow. It is for a reader whose input has
-	// watermarks of its own, such as another job; if the program sets a WatermarkStrategy for the source, that counts.
+	// Mark means that ts is a watermark. It is for input with its own watermarks, such as another job's. A
+	// WatermarkStrategy on the source takes precedence.
 	Mark Status = -3
-	// Rest says that the reader does not hold back event time until its next Record or Mark.
+	// Rest marks the reader as idle for event time until its next Record or Mark.
 	Rest Status = -4
 	// Waiting is like Idle for a reader whose input may have records that have not arrived, such as during an outage of
 	// its server. The idle timeout does not run, so the reader keeps holding back event time.
@@ -146,7 +146,7 @@ const (
 // IdleUntil is the status of a reader that has no record before t.
 func IdleUntil(t time.Time) Status { return Status(max(t.UnixNano(), 1)) }
 
-// From reads a source: the beginning of a program.
+// From adds a source to the program and returns its stream.
 func From[T any](env *Env, src Source[T]) *Stream[T] {
 	name := cleanName(src.Name, "Source")
 	n := env.add(graph.Source, "From", name)

@@ -8,11 +8,11 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// Stream is a stream of records of type T while a program is built: the output of an operator, or several of them
-// after Union, with the way in which the next operator receives them. T is best a struct without pointers, passed by
-// value; see the package documentation for who owns a record.
+// Stream is a handle to a stream of records of type T while a program is built. It stands for the output of an
+// operator, or of several after Union, and the partitioning toward the next operator. Structs without pointers are the
+// fastest records; see the package documentation for record ownership.
 //
-// Settings change the operator that made the stream and return the stream.
+// Settings apply to the operator that produces the stream, and return the stream.
 type Stream[T any] flow
 
 func (s *Stream[T]) flow() *flow { return (*flow)(s) }
@@ -20,8 +20,7 @@ func (s *Stream[T]) flow() *flow { return (*flow)(s) }
 // newStream adds the main output of type T to n.
 func newStream[T any](n *node) *Stream[T] { return (*Stream[T])(n.addOutput(operators.TypeOf[T]())) }
 
-// UID gives the operator an id of its own that stays when the program changes: state is found by it. It must be
-// unique in the job.
+// UID gives the operator a stable ID, by which a changed program finds its state. It must be unique in the job.
 func (s *Stream[T]) UID(uid string) *Stream[T] {
 	if n := s.flow().configurable("UID"); n != nil {
 		n.setUID(uid)
@@ -53,7 +52,7 @@ func (s *Stream[T]) MaxParallelism(p int) *Stream[T] {
 	return s
 }
 
-// SlotSharingGroup puts the operator, and those after it that say nothing else, into another group: subtasks of
+// SlotSharingGroup moves the operator into another slot sharing group, which downstream operators inherit. Subtasks of
 // different groups never share a slot.
 func (s *Stream[T]) SlotSharingGroup(group string) *Stream[T] {
 	if n := s.flow().configurable("SlotSharingGroup"); n != nil {
@@ -62,7 +61,7 @@ func (s *Stream[T]) SlotSharingGroup(group string) *Stream[T] {
 	return s
 }
 
-// StartNewChain keeps the operator out of the chain of its input; what follows may be chained to it.
+// StartNewChain prevents chaining with the upstream operator. Downstream operators may still be chained to it.
 func (s *Stream[T]) StartNewChain() *Stream[T] {
 	if n := s.flow().configurable("StartNewChain"); n != nil {
 		n.Chaining = graph.ChainHead
@@ -78,7 +77,7 @@ func (s *Stream[T]) DisableChaining() *Stream[T] {
 	return s
 }
 
-// StreamSink is an end of the program, for its settings.
+// StreamSink is a handle for the settings of a sink.
 type StreamSink struct{ node *node }
 
 // UID is as Stream.UID.
@@ -185,7 +184,8 @@ func PartitionCustom[T any](s *Stream[T], to func(v T, subtasks int) int) *Strea
 	}))
 }
 
-// Union joins streams of one type into one. Records of one subtask keep their order, streams mix in any order.
+// Union merges streams of one type. The records of each upstream subtask keep their order, but the streams interleave
+// arbitrarily.
 func Union[T any](first *Stream[T], more ...*Stream[T]) *Stream[T] {
 	u := &Stream[T]{env: first.env, typ: first.typ, parts: append([]part(nil), first.parts...)}
 	for _, s := range more {

@@ -6,7 +6,7 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// Ranked is a change in the first records of a key, or one of them at the end.
+// Ranked is a change to a key's top N, or one of its final entries.
 type Ranked[K comparable, T any] struct {
 	Key    K
 	Rank   int // from 1, the best, to n
@@ -23,9 +23,9 @@ func (r Ranked[K, T]) String() string {
 type Change uint8
 
 const (
-	// Insert says that the record is there now.
+	// Insert means that the record entered the top N.
 	Insert Change = iota
-	// Delete says that the record is gone.
+	// Delete retracts a record that left the top N.
 	Delete
 )
 
@@ -36,13 +36,11 @@ func (c Change) String() string {
 	return "+"
 }
 
-// TopN keeps the first n records of each key in the order of less; of records that neither comes before the other the
-// earlier to come ranks first. State is n records per key.
+// TopN keeps the first n records of each key in the order of less. Ties rank by arrival. It stores n records per key.
 //
-// A record that gets among the first n is emitted as an Insert at its rank, and those from that rank on move down by
-// one; if there were n, a Delete of the last of them, rank n, comes before it. Other records change nothing and are
-// dropped. With AtEnd, the default in mode Batch, each key's first n are emitted once, best first, when a bounded input
-// has ended.
+// A record that enters the top n is emitted as an Insert with its rank, and the records from that rank on implicitly
+// move down. If the list was full, a Delete of the record at rank n comes first. Other records are dropped. With AtEnd,
+// the default in Batch mode, each key's top n are emitted once at the end of bounded input, best first.
 func TopN[K comparable, T any](in *Keyed[K, T], n int, less func(a, b *T) bool, when ...When) *Stream[Ranked[K, T]] {
 	env := in.stream.env
 	if less == nil {

@@ -6,23 +6,20 @@ import (
 	"github.com/flink-go/flink-go/internal/operators"
 )
 
-// Transactional is for a Writer, or the object of RichSink, whose records become visible to others exactly once: by
-// checkpoints, in two phases. At a checkpoint Prepare ends what Write has begun, so that it can be committed whatever
-// happens, and what it takes to commit it becomes part of the checkpoint. When the checkpoint is complete Commit makes
-// it visible. After a failure before that the job goes on from an earlier checkpoint, and what was prepared is never
-// committed. After a failure behind that the transaction is in the checkpoint and is committed, perhaps for the second
-// time.
+// Transactional is an optional interface for a Writer, or the object of RichSink, that writes exactly once by two-phase
+// commit. At a checkpoint, Prepare pre-commits the current transaction, and the checkpoint stores what is needed to
+// commit it. When the checkpoint completes, Commit makes it visible. After a failure before that, the job rolls back
+// and the transaction is never committed. After a later failure it is committed from the checkpoint, possibly for the
+// second time.
 //
-// A job that takes no checkpoints by itself commits with savepoints and at the end of its input; Finish is not called.
+// A job without periodic checkpoints commits at savepoints and at the end of input. Finish is not called.
 type Transactional interface {
-	// Prepare ends the current transaction and returns what Commit will need; nil if nothing was written since the
-	// last call. It must be quick: what takes long, such as to wait for a disk, is for the Durable of the transaction. An
-	// error fails the attempt.
+	// Prepare ends the current transaction and returns what Commit needs, or nil if nothing was written since the last
+	// call. It must be quick; slow work such as an fsync belongs in Prepared.Durable. An error fails the attempt.
 	Prepare() ([]Prepared, error)
-	// Commit makes a transaction visible. It is called on a goroutine of its own, for one transaction at a time and in
-	// their order, and must use nothing that Write and Prepare use. After an error it is called again, perhaps in
-	// another subtask of another attempt: also when it had been committed. ctx ends with the attempt. An error that is
-	// Permanent fails the job at once.
+	// Commit makes a transaction visible. It runs on its own goroutine, one transaction at a time and in order, and
+	// must share nothing with Write and Prepare. It must be idempotent: it is retried after an error, and may be
+	// repeated by another subtask or attempt. ctx ends with the attempt. A Permanent error fails the job at once.
 	Commit(ctx context.Context, t Transaction) error
 }
 
@@ -35,23 +32,23 @@ type CheckpointPreparer interface {
 // Prepared is a transaction as Prepare returns it.
 type Prepared struct {
 	Data []byte // for Commit
-	// Durable makes sure that the transaction survives everything, before the checkpoint counts; nil: it does already. It
-	// runs on another goroutine. It is called until it has succeeded, but an error other than that of ctx fails the attempt:
-	// what could not be written once cannot be trusted.
+	// Durable, if not nil, makes the transaction durable before the checkpoint is acknowledged. It runs on another
+	// goroutine, and is called again if ctx interrupts it. Any other error fails the attempt, because data that once
+	// failed to be written cannot be trusted.
 	Durable func(ctx context.Context) error
 }
 
 // Transaction is what Commit is to commit.
 type Transaction struct {
-	// ID is used for this transaction alone, in this job and any that is started from its savepoints: where the sink
-	// cannot tell by itself what it has committed, it stores the id with it.
+	// ID is unique within the job and all jobs started from its savepoints. A sink can store it with the data to
+	// recognize a repeated commit.
 	ID         string `json:"id"`
 	Checkpoint int64  `json:"checkpoint"` // to which it belongs
 	Data       []byte `json:"data"`
 }
 
-// RestoredTransactions are, for a Sink when it opens a Transactional writer, the transactions of all subtasks that the
-// checkpoint has: those will be committed, anything else that an earlier attempt left behind never will.
+// RestoredTransactions returns the pending transactions of all subtasks in the restored checkpoint, for a Sink that
+// opens a Transactional writer. These will be committed, and any other leftovers of earlier attempts will not.
 func (c *RuntimeContext) RestoredTransactions() ([]Transaction, error) {
 	restored, err := operators.RestoredTransactions(c.op)
 	var all []Transaction

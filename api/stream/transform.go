@@ -21,15 +21,15 @@ type Operator2[A, B any] interface {
 	operator.Lifecycle
 	First(v *A, ts int64)
 	Second(v *B, ts int64)
-	// Watermark says that neither input will have a record of an earlier or equal event time.
+	// Watermark reports the minimum watermark of both inputs.
 	Watermark(ts int64)
-	// Idle says that neither input holds back event time.
+	// Idle reports that both inputs are idle.
 	Idle()
-	// End says that both inputs are over, after a last Watermark(operator.MaxWatermark).
+	// End reports the end of both inputs, after a last Watermark(operator.MaxWatermark).
 	End()
 }
 
-// Setup is what the operator of one subtask is made of. K is NoKey if its input has no key.
+// Setup holds the outputs, state and context of a custom operator in one subtask. K is NoKey for a non-keyed input.
 type Setup[K comparable, U any] struct {
 	*Context[K, U]
 	Out  operator.Node[U]
@@ -43,35 +43,33 @@ type Setup[K comparable, U any] struct {
 // OperatorID is the id of the operator, which sections of a checkpoint are about.
 func (s *Setup[K, U]) OperatorID() core.OperatorID { return s.op.Operator }
 
-// Restored is what a checkpoint has of the operator, nil if it starts from nothing.
+// Restored is the operator's restored state, or nil if it starts without state.
 func (s *Setup[K, U]) Restored() *snapshot.Restored { return s.op.Restored }
 
-// Begin says that user code runs now for a record of event time ts, NoTimestamp if it has none: what Emit and side
-// outputs send has that time.
+// Begin sets the timestamp, or NoTimestamp, of the records that user code emits next, including to side outputs.
 func (s *Setup[K, U]) Begin(ts int64) {
 	s.outer.About(nil)
 	s.base.Begin(ts)
 }
 
-// About says which key user code works on until the next Begin: messages name it.
+// About sets the key that error messages name, until the next Begin.
 func (s *Setup[K, U]) About(k *K) { s.outer.About(k) }
 
-// NamesKeys sets what messages say which key user code works on, nil if on none, in place of About.
+// NamesKeys is an alternative to About: key returns the current key for error messages, or nil.
 func (s *Setup[K, U]) NamesKeys(key func() any) { s.op.Key = key }
 
-// Pass hands a watermark on to all outputs; so do PassIdle and PassEnd with what they are named after.
+// Pass forwards a watermark to all outputs.
 func (s *Setup[K, U]) Pass(watermark int64) { s.base.Pass(watermark) }
 
-// PassIdle hands idleness on to all outputs.
+// PassIdle forwards idleness to all outputs.
 func (s *Setup[K, U]) PassIdle() { s.base.PassIdle() }
 
-// PassEnd hands the end of input on to all outputs.
+// PassEnd forwards the end of input to all outputs.
 func (s *Setup[K, U]) PassEnd() { s.base.PassEnd() }
 
-// Transform adds an operator of a library of operators to the program: the way to what no verb does. verb names the
-// operator in plans until Name does, and its id is derived from it. make is called once in each subtask; key is the
-// key selector of the input, nil for NoKey. Per record nothing of it should be on the heap: keep scratch in fields.
-// Side outputs are declared with SideOutput on the result and sent with OutputTag.Emit(setup, v).
+// Transform adds a custom operator. verb is its default name in plans, and its ID derives from it. make is called once
+// per subtask, with the input's key selector or nil for NoKey. To avoid allocations per record, keep scratch values in
+// fields. Declare side outputs with SideOutput on the result, and emit to them with OutputTag.Emit(setup, v).
 func Transform[K comparable, T, U any](in Input[K, T], verb string, make func(s *Setup[K, U], key func(*T) K) (Operator[T], error)) *Stream[U] {
 	n := in.flow().consume(graph.Transform, verb, nil, func(b *operators.Base) (operator.Instance, error) {
 		o, err := make(newSetup[K, U](b), in.keyed().key)
@@ -81,7 +79,7 @@ func Transform[K comparable, T, U any](in Input[K, T], verb string, make func(s 
 	return newStream[U](n)
 }
 
-// Transform2 is Transform for an operator of two inputs, both keyed by the same kind of key or both without key.
+// Transform2 is Transform for a two-input operator. Both inputs must have the same key type, or both no key.
 func Transform2[K comparable, A, B, U any](c *Connected[K, A, B], verb string, make func(s *Setup[K, U], first func(*A) K, second func(*B) K) (Operator2[A, B], error)) *Stream[U] {
 	create := func(b *operators.Base) (operator.Instance, error) {
 		o, err := make(newSetup[K, U](b), c.first.key, c.second.key)

@@ -37,7 +37,7 @@ func Update[T any](s *Stream[T], change func(*T)) *Stream[T] {
 	return (*Stream[T])(s.flow().stateless("Update", change, s.typ, operator.EmissionOne, create))
 }
 
-// Pick hands on the part of each record that of points to, without a copy; nil drops the record:
+// Pick emits the part of each record that of points to, without a copy. nil drops the record:
 //
 //	bids := stream.Pick(events, func(e *Event) *Bid { ... })
 func Pick[T, U any](s *Stream[T], of func(*T) *U) *Stream[U] {
@@ -59,7 +59,7 @@ func FlatMapRef[T, U any](s *Stream[T], f func(v *T, emit func(U)) error) *Strea
 	return (*Stream[U])(s.flow().stateless("FlatMap", f, operators.TypeOf[U](), operator.EmissionCounted, create))
 }
 
-// ForEach calls f with each record: an end of the program for functions. An error fails the attempt.
+// ForEach is a sink that calls f with each record. An error fails the attempt.
 func ForEach[T any](s *Stream[T], f func(v T) error) *StreamSink {
 	if f == nil {
 		s.env.fault("ForEach: the function is nil")
@@ -67,7 +67,7 @@ func ForEach[T any](s *Stream[T], f func(v T) error) *StreamSink {
 	return To(s, func(*RuntimeContext) (Writer[T], error) { return forEachWriter[T](f), nil }).rename("ForEach")
 }
 
-// Discard throws the records away: an end of the program for measurements.
+// Discard is a sink that drops all records, as for benchmarks.
 func Discard[T any](s *Stream[T]) *StreamSink {
 	return To(s, func(*RuntimeContext) (Writer[T], error) { return forEachWriter[T](nil), nil }).rename("Discard")
 }

@@ -1,10 +1,9 @@
-// Package datagen makes records by a function of their number: for benchmarks, tests and demonstrations.
+// Package datagen generates records from their sequence number, for benchmarks, tests and demos.
 //
 //	bids := stream.From(env, datagen.Generate(makeBid, datagen.Count(1_000_000), datagen.Rate(50_000)))
 //
-// Record n is made by subtask n modulo the parallelism, so that all subtasks together make each number once, at any
-// parallelism, and need no splits. A checkpoint holds which numbers were made; under another parallelism the subtasks
-// share the rest.
+// Subtask n modulo the parallelism generates record n, so each number is generated once and no splits are needed.
+// Checkpoints store the progress, and a rescale redistributes the remaining numbers.
 package datagen
 
 import (
@@ -27,10 +26,10 @@ type config struct {
 // Count ends the source after n records of all subtasks. Without it the source is unbounded.
 func Count(n uint64) Option { return func(c *config) { c.count = n } }
 
-// Rate makes perSecond records a second over all subtasks, evenly. Record n is due n/perSecond seconds after the
-// start of its subtask and has that moment as its event time. One that comes late, because what follows was slow or the
-// job failed and went on from a checkpoint, is sent at once and keeps the time at which it was due. Without Rate records
-// come as fast as they are taken and have no event time.
+// Rate limits the source to perSecond evenly spaced records over all subtasks. Record n is due n/perSecond seconds
+// after its subtask starts, and has that time as its timestamp. A record delayed by backpressure or a restart is
+// emitted at once and keeps its due time. Without Rate, records are generated as fast as possible and have no
+// timestamp.
 func Rate(perSecond float64) Option { return func(c *config) { c.rate = perSecond } }
 
 // Generate makes record n by f(n). f is called by all subtasks of a process at once.
@@ -40,15 +39,14 @@ func Generate[T any](f func(n uint64) T, opts ...Option) stream.Source[T] {
 	}, func(n uint64, _ time.Time, v *T) { *v = f(n) })
 }
 
-// GenerateRef is Generate for a function that writes the record in place. *v holds anything before: f sets all of it.
+// GenerateRef is Generate for a function that writes the record in place. *v is reused, so f must overwrite all of it.
 func GenerateRef[T any](f func(n uint64, v *T), opts ...Option) stream.Source[T] {
 	return newSource(opts, func(_ *stream.RuntimeContext, s sequences) stream.Reader[T] {
 		return &refReader[T]{s, f}
 	}, func(n uint64, _ time.Time, v *T) { f(n, v) })
 }
 
-// GenerateDue is GenerateRef for a function that wants to know when the record was due, with Rate, or when it is
-// made without it.
+// GenerateDue is GenerateRef with the record's due time, or the current time without Rate.
 func GenerateDue[T any](f func(n uint64, due time.Time, v *T), opts ...Option) stream.Source[T] {
 	return newSource(opts, func(ctx *stream.RuntimeContext, s sequences) stream.Reader[T] {
 		return &refReader[T]{s, func(n uint64, v *T) { f(n, ctx.Now(), v) }}

@@ -384,8 +384,8 @@ func (in *inbox) frame(h frame.Header, payload []byte, from *NettyClientHandler)
 	return nil
 }
 
-// NettyClient reads from one subtask of a sink, wherever that is, for one subtask of a source (S-011, S-065). It watches the health of its
-// connection, and makes a new one when that is lost (S-061, S-062).
+// NettyClient reads from one subtask of a sink, wherever that is, for one subtask of a source. It watches the health of its
+// connection, and makes a new one when that is lost.
 type NettyClient struct {
 	in      *inbox
 	subtask int

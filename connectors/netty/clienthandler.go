@@ -16,7 +16,7 @@ import (
 	"github.com/flink-go/flink-go/internal/rawio"
 )
 
-// NettyClientHandler is one connection to a subtask of a sink (S-013, S-069). One goroutine reads and hands over, another says what the task
+// NettyClientHandler is one connection to a subtask of a sink. One goroutine reads and hands over, another says what the task
 // has read.
 type NettyClientHandler struct {
 	in      *inbox

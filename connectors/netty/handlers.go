@@ -379,7 +379,7 @@ func (h handler) watch(ctx context.Context, topic string, changed func(Publisher
 	})
 }
 
-// ReadOnly is a handler as subscribers use it: what would change the store is refused (S-064).
+// ReadOnly is a handler as subscribers use it: what would change the store is refused.
 func ReadOnly(h RegisterServerHandler) RegisterServerHandler { return readOnly{h} }
 
 type readOnly struct{ RegisterServerHandler }

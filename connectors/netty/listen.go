@@ -27,7 +27,7 @@ const (
 	defaultPorts = "28444-28943"
 )
 
-// listen binds the first free port of the range (S-047), on the interface of this machine that is in the subnet (S-048 to S-050), or where the TaskManager
+// listen binds the first free port of the range, on the interface of this machine that is in the subnet, or where the TaskManager
 // itself listens. host is under which subscribers reach it.
 func listen(ctx context.Context, p *operator.Pipelines) (l net.Listener, host string, port int, err error) {
 	if p.Listen != nil {
@@ -110,7 +110,7 @@ func firstFree(ctx context.Context, host, ports string) (net.Listener, error) {
 	return nil, fmt.Errorf("all ports are in use on %q; each subtask of a sink needs one", host)
 }
 
-// encrypted tells whether pipelines are: if the connections of the cluster are, and pipelines are to be as well (S-053, S-071).
+// encrypted tells whether pipelines are: if the connections of the cluster are, and pipelines are to be as well.
 func encrypted(cluster bool, c Configuration) bool {
 	own, err := strconv.ParseBool(c[keyEncrypted])
 	return err == nil && own && cluster

@@ -10,10 +10,10 @@ import (
 	"github.com/flink-go/flink-go/core"
 )
 
-// RegisterServerHandler talks to the store in which the jobs of pipelines find each other (S-026 to S-036). What it keeps is a
-// tree (S-037): namespace/topic is a Topic, namespace/topic/parallel-n the RegisterRecord of subtask n of the publisher.
+// RegisterServerHandler talks to the store in which the jobs of pipelines find each other. What it keeps is a
+// tree: namespace/topic is a Topic, namespace/topic/parallel-n the RegisterRecord of subtask n of the publisher.
 //
-// A publisher calls all methods, a subscriber Start, Query, IsExist, Watch and Shutdown only (S-064): it has a ReadOnly handler. Each subtask has a handler
+// A publisher calls all methods, a subscriber Start, Query, IsExist, Watch and Shutdown only: it has a ReadOnly handler. Each subtask has a handler
 // of its own. Methods block until the store has answered or ctx ends, and may be called from any goroutine. What was
 // confirmed is durable. Run in package registertest holds any handler to all of this.
 type RegisterServerHandler interface {
@@ -29,7 +29,7 @@ type RegisterServerHandler interface {
 	// Unregister says that a subtask has ended, if what is registered is still that of the same attempt. A mark stays in its place, for
 	// subscribers that come later: r with an End, and without an address.
 	Unregister(ctx context.Context, topic string, r RegisterRecord) error
-	// DeleteTopicNode deletes a topic of a job if all of its subtasks have ended, with their marks and in one step; else it does nothing (S-043).
+	// DeleteTopicNode deletes a topic of a job if all of its subtasks have ended, with their marks and in one step; else it does nothing.
 	DeleteTopicNode(ctx context.Context, topic string, job core.JobID) error
 	// Withdraw says that a job is over, though this subtask has not ended: what is registered of that attempt or an earlier one goes, and the topic
 	// if nobody is left who publishes it.

@@ -20,7 +20,7 @@ import (
 	"github.com/flink-go/flink-go/internal/rawio"
 )
 
-// NettyServerHandler is the way to one subtask of a subscriber (S-012, S-050). One goroutine reads what the client says; another, or the
+// NettyServerHandler is the way to one subtask of a subscriber. One goroutine reads what the client says; another, or the
 // task of the sink itself, writes.
 type NettyServerHandler struct {
 	server *NettyServer

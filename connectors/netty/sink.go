@@ -46,7 +46,7 @@ func KeyedSink[T any, K comparable](topic string, key func(T) K, opts ...Option)
 	})
 }
 
-// NettySink is the sink operator in one subtask (S-008, S-020). Its methods run on the task's goroutine.
+// NettySink is the sink operator in one subtask. Its methods run on the task's goroutine.
 type NettySink[T any] struct {
 	topic string
 	o     *options

@@ -35,7 +35,7 @@ func Source[T any](topic string, opts ...Option) stream.Source[T] {
 	}
 }
 
-// NettySource reads a topic in one subtask (S-009). Its methods run on the task's goroutine; clients receive beside it.
+// NettySource reads a topic in one subtask. Its methods run on the task's goroutine; clients receive beside it.
 type NettySource[T any] struct {
 	ctx      *stream.RuntimeContext
 	topic    string
@@ -672,7 +672,7 @@ func (s *NettySource[T]) conclude(w *welcome, f *findings) error {
 	return nil
 }
 
-// understand makes the codec that reads what the publisher writes (S-063: typed edges).
+// understand makes the codec that reads what the publisher writes.
 func (s *NettySource[T]) understand(schema string) (codec.Reader[T], error) {
 	var was codec.Schema
 	if err := json.Unmarshal([]byte(schema), &was); err != nil {

@@ -23,7 +23,7 @@ import (
 //	        Hold                         the payload has those of a checkpoint that is final once a later one of the publisher is.
 //	        Close                        the client has read all that it wanted.
 const (
-	helloTimeout = 5 * time.Second  // until the first frame of a client (SEC-12)
+	helloTimeout = 5 * time.Second  // until the first frame of a client
 	beat         = time.Second      // between signs of life
 	silence      = 10 * time.Second // after which the other side is taken for dead
 	writeTimeout = silence
@@ -40,7 +40,7 @@ const (
 
 const greeting = "pipeline/1" // body of the preface
 
-// hello is what a client says first (S-068).
+// hello is what a client says first.
 type hello struct {
 	Topic       string          `json:"topic"`
 	Name        string          `json:"name"` // of the source: the subscriber

@@ -1,5 +1,5 @@
-// Package socket reads lines of text from a TCP connection: for demonstrations and tests, as it has no way to read
-// again what was lost with a failure.
+// Package socket reads lines of text from a TCP connection. It is meant for demos and tests, because it cannot replay
+// input after a failure.
 //
 //	lines := stream.From(env, socket.TextLines("localhost:9999"))
 package socket
@@ -27,9 +27,8 @@ type config struct {
 	dial    func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Reconnect lets the source connect again, up to times in a row without reading anything and after delay each, when
-// the connection could not be made or was closed by the other side; -1 is no limit. Without it a failed connection
-// fails the attempt, and a close ends the input.
+// Reconnect retries after delay when the connection fails or the peer closes it, up to times consecutive tries without
+// data; -1 is no limit. Without it, a failed connection fails the attempt and a close ends the input.
 func Reconnect(times int, delay time.Duration) Option {
 	return func(c *config) { c.retries, c.delay = times, delay }
 }

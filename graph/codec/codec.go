@@ -21,14 +21,14 @@ type Codec[T any] interface {
 	DecodeAll(src []byte, vs []T) (n int, err error)
 }
 
-// Appender is one half of a record type's own codec: it appends the record to dst. A type whose pointer has both
-// halves is encoded by them.
+// Appender is the encoding half of a custom codec: it appends the record to dst. A type uses its custom codec if its
+// pointer implements both Appender and Decoder.
 type Appender interface {
 	AppendTo(dst []byte) []byte
 }
 
-// Decoder is the other half of a type's own codec: it reads what AppendTo wrote. src holds exactly those bytes, so
-// that rest must come back empty; src must not be changed, but strings may point into it.
+// Decoder is the decoding half of a custom codec. src holds exactly the bytes that AppendTo wrote, so rest must be
+// empty. src must not be changed, but strings may point into it.
 type Decoder interface {
 	DecodeFrom(src []byte) (rest []byte, err error)
 }

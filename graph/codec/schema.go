@@ -39,7 +39,7 @@ func Fingerprint[T any]() uint64 {
 // ByteOrder is the byte order of this machine, and so of encoded records: "little" or "big".
 func ByteOrder() string { return serde.ByteOrder() }
 
-// Compatible tells what becomes of values that were encoded under the schema was in a program that has the schema now.
+// Compatible reports how values encoded with the schema was are migrated to the schema now.
 func Compatible(was, now *Schema) Compatibility { return serde.Compatible(was, now) }
 
 // CompatibleKey is Compatible for the keys of a map.

@@ -8,7 +8,7 @@ import (
 	"github.com/flink-go/flink-go/internal/serde"
 )
 
-// Reducing is a state that holds, per key, all that was added combined into one V.
+// Reducing is keyed state that combines all added values into one V.
 type Reducing[V any] struct {
 	handle
 	reduce func(sum, v V) V

@@ -9,17 +9,17 @@ import (
 	backend "github.com/flink-go/flink-go/internal/state"
 )
 
-// BroadcastWriter is an OperatorContext of the side of an operator that gets every record in every subtask, where a
-// change of a Broadcast is the same in all of them: a *stream.BroadcastContext.
+// BroadcastWriter is the context of an operator's broadcast input, a *stream.BroadcastContext. Only that input may
+// change a Broadcast, because every subtask receives all its records.
 type BroadcastWriter interface {
 	OperatorContext
 	// BroadcastSide does nothing.
 	BroadcastSide()
 }
 
-// Broadcast is a map that is the same in all subtasks of an operator: rules, prices, settings. Only the side that is
-// fed by broadcast records can change it, and must do so by these records alone: not by the number of the subtask, the
-// time, or what a key has.
+// Broadcast is broadcast state: a map, such as rules or prices, that is equal in all subtasks of an operator. Only the
+// broadcast input can change it. Changes must depend on those records alone, not on the subtask index, the time or
+// keyed state.
 type Broadcast[K comparable, V any] struct{ operatorHandle }
 
 // NewBroadcast returns the handle of a broadcast state. List it in State.

@@ -9,17 +9,17 @@ import (
 	"github.com/flink-go/flink-go/graph/keyed"
 )
 
-// Context is where a handle finds its state: a *stream.Context, while it has a key.
+// Context gives a handle access to the state of the current key. *stream.Context implements it.
 type Context interface {
 	// Scope returns the keyed state of the operator in this subtask; nil if the operator has none.
 	Scope() *keyed.Scope
 }
 
-// Descriptor is a handle of any type: what a processor's State method lists.
+// Descriptor is a state handle of any type, as listed by a processor's State method.
 type Descriptor interface {
-	// Name is the name under which checkpoints know the state.
+	// Name identifies the state in checkpoints.
 	Name() string
-	// Bind makes the state in a subtask. The runtime calls it once for each scope, before the first record.
+	// Bind creates the state in a subtask. The runtime calls it once per scope, before the first record.
 	Bind(sc *keyed.Scope) error
 	sealed()
 }

@@ -1,5 +1,5 @@
-// Package state holds the handles of keyed state that a processor declares: Value, List, Map, Reducing and
-// Aggregating, each with a time to live if wanted.
+// Package state provides the handles of keyed state (Value, List, Map, Reducing and Aggregating, each with an optional
+// TTL), of broadcast state and of operator state.
 //
 //	type visits struct{ count *state.Value[int64] }
 //
@@ -12,12 +12,12 @@
 //		return nil
 //	}
 //
-// A handle is made once, where the program is built, and shared by all subtasks: it only describes the state. What it
-// describes is found in the context of the call, which also says for which key. A handle that State does not list,
-// and access outside the context of a key, panic with an error that says so and fails the attempt.
+// A handle only describes a state. Create it once, while building the program; all subtasks share it. The context of
+// each call selects the subtask and the key. Using a keyed handle that State does not list, or one without a current
+// key, fails the attempt.
 //
 // State holds values: writes store a deep copy and reads return one, so changing a result of Get does not change the
 // state. Types made of numbers, strings and times need no deep copy. Ref and Broadcast.Peek give access without a copy.
 //
-// Only the goroutine of the subtask may use a context. Read descriptor.go first.
+// Only the subtask's goroutine may use a context.
 package state

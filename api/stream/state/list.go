@@ -6,10 +6,10 @@ import (
 	"github.com/flink-go/flink-go/graph/keyed"
 )
 
-// List is a state of a list of V per key.
+// List is keyed state that holds a list of V.
 type List[V any] struct{ handle }
 
-// NewList returns the handle of a state of a list of V per key.
+// NewList returns the handle of a list state.
 func NewList[V any](name string, opts ...Option) *List[V] {
 	s := new(List[V])
 	initHandle(&s.handle, name, shapeOf[V](keyed.KindList), opts)

@@ -7,10 +7,10 @@ import (
 	"github.com/flink-go/flink-go/graph/keyed"
 )
 
-// Map is a state of a map from K to V per key.
+// Map is keyed state that holds a map from K to V.
 type Map[K comparable, V any] struct{ handle }
 
-// NewMap returns the handle of a state of a map per key. K must be a type that streams can be keyed by.
+// NewMap returns the handle of a map state. K must be a valid key type for KeyBy.
 func NewMap[K comparable, V any](name string, opts ...Option) *Map[K, V] {
 	s := new(Map[K, V])
 	initHandle(&s.handle, name, shapeOf[V](keyed.KindMap), opts)

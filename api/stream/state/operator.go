@@ -9,24 +9,24 @@ import (
 	"github.com/flink-go/flink-go/graph/snapshot"
 )
 
-// OperatorContext is where a handle of operator state finds it: any context of package stream.
+// OperatorContext gives a handle access to operator state. Every context of package stream implements it.
 type OperatorContext interface {
 	// OperatorState returns the operator state of this subtask.
 	OperatorState() *Operator
 }
 
-// Redistribution says what becomes of operator state when it is restored with another number of subtasks.
+// Redistribution defines how operator state is restored with another parallelism.
 type Redistribution string
 
 // The redistributions.
 const (
-	Split Redistribution = "split" // the elements of all subtasks are dealt out, each to one of them
-	Union Redistribution = "union" // every subtask gets the elements of all
-	Same  Redistribution = "same"  // every subtask has the same, and gets it again
+	Split Redistribution = "split" // each element goes to one subtask
+	Union Redistribution = "union" // every subtask gets all elements
+	Same  Redistribution = "same"  // all subtasks hold equal state
 )
 
-// Operator is the state of one operator in one subtask that belongs to no key, by name. It is kept in memory. It
-// belongs to the goroutine of the subtask. The zero value is an empty one.
+// Operator holds the operator state of one subtask, by name and in memory. Only the subtask's goroutine may use it. The
+// zero value is empty.
 type Operator struct {
 	states []operatorState
 	opened bool
@@ -52,7 +52,7 @@ type OperatorState struct {
 	Value          *codec.Schema
 }
 
-// States returns what the operator uses, in the order of first use.
+// States returns the states in order of first use.
 func (o *Operator) States() []OperatorState {
 	all := make([]OperatorState, len(o.states))
 	for i, s := range o.states {
@@ -64,12 +64,12 @@ func (o *Operator) States() []OperatorState {
 // OperatorDescriptor is a handle of operator state.
 type OperatorDescriptor interface {
 	Descriptor
-	// BindOperator makes the state in a subtask, unless it is there.
+	// BindOperator creates the state in a subtask if it does not exist.
 	BindOperator(o *Operator) error
 }
 
-// List makes a state that State of an object returns: a program that does not list it any more is taken to have it no more, while any
-// other may be used without having been listed.
+// List creates a state that an object's State method declares. If a later program no longer declares it, it counts as
+// non-restored state. Undeclared states can be used too.
 func (o *Operator) List(d OperatorDescriptor) error {
 	if err := d.BindOperator(o); err != nil {
 		return err

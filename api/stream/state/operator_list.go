@@ -8,22 +8,21 @@ import (
 	backend "github.com/flink-go/flink-go/internal/state"
 )
 
-// OperatorList is a list of V that a subtask of an operator keeps, not a key: what a source has read, what a sink has
-// not yet written. It needs no declaration: it is there from its first use, restored elements included, which Open can
-// see. List it in State to have its faults found when the program is built.
+// OperatorList is operator state: a list of V per subtask, such as a source's offsets or a sink's buffer. It needs no
+// declaration, and its restored elements are available in Open. List it in State to have it validated when the program
+// is built.
 type OperatorList[V any] struct {
 	operatorHandle
 	redistribution Redistribution
 }
 
-// NewOperatorList returns the handle of a list whose elements are dealt out to the subtasks when a savepoint is
-// restored with another parallelism.
+// NewOperatorList returns the handle of a list whose elements are redistributed among the subtasks after a rescale.
 func NewOperatorList[V any](name string) *OperatorList[V] {
 	return &OperatorList[V]{operatorHandle{name}, Split}
 }
 
-// NewUnionList returns the handle of a list of which every subtask is given all elements when it is restored. Each then has
-// to Set its own part before the next checkpoint: what it leaves in the list it writes again, and so do all others.
+// NewUnionList returns the handle of a union list: on restore, every subtask receives the elements of all. Each must
+// Set its own part before the next checkpoint, or the elements are stored once per subtask.
 func NewUnionList[V any](name string) *OperatorList[V] {
 	return &OperatorList[V]{operatorHandle{name}, Union}
 }

@@ -87,13 +87,13 @@ func (s *restoredState) pieceOf(from *snapshot.Section) int {
 	return i
 }
 
-// Restore takes what a checkpoint has for a subtask. Handles find it when they are used first, which is to be before
-// Opened: what nobody asks for until then the runtime takes for state that the program has no more.
+// Restore supplies a subtask's checkpointed state, which handles load on first use. State that is not requested before
+// Opened counts as non-restored.
 func (o *Operator) Restore(r *snapshot.Restored, subtask, parallelism int) {
 	o.from, o.subtask, o.parallelism = r, subtask, parallelism
 }
 
-// Opened says that the operator was opened. State that a subtask need not use before that is kept until it is used.
+// Opened marks the operator as open. State that need not be requested in Open is kept until its first use.
 func (o *Operator) Opened() error {
 	o.opened = true
 	if o.from == nil {

@@ -2,11 +2,11 @@ package state
 
 import "time"
 
-// TTL gives each value of a state a time to live, in processing time and in steps of a millisecond: d after the value
-// was last written it is expired. Elements of a List and entries of a Map expire one by one.
+// TTL makes a value expire d after its last write, in processing time and with millisecond precision. List elements and
+// Map entries expire individually.
 //
-// An expired value is not returned and is removed when it is found. Those whose key never comes again are found by
-// the accesses to other keys, each of which looks at a few: so the memory is released as long as any record comes.
+// An expired value is not returned, and is removed when found. Each access also examines a few entries of other keys,
+// so memory is released as long as records arrive.
 func TTL(d time.Duration, how ...TTLOption) Option {
 	t := &ttl{life: d.Milliseconds(), given: d, entries: DefaultCleanup}
 	for _, h := range how {
@@ -27,7 +27,7 @@ func OnRead() TTLOption { return func(t *ttl) { t.onRead = true } }
 // ReturnExpired makes a read return an expired value that is still there, which is then removed.
 func ReturnExpired() TTLOption { return func(t *ttl) { t.returnExpired = true } }
 
-// Cleanup makes each access to the state examine n entries for expired ones; 0 leaves them until their key comes
+// Cleanup makes each access examine n entries for expiry. With 0, an entry is removed only when its key is accessed
 // again. The default is DefaultCleanup.
 func Cleanup(n int) TTLOption { return func(t *ttl) { t.entries = n } }
 

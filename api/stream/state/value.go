@@ -2,10 +2,10 @@ package state
 
 import "github.com/flink-go/flink-go/graph/keyed"
 
-// Value is a state of one V per key.
+// Value is keyed state that holds one V.
 type Value[V any] struct{ handle }
 
-// NewValue returns the handle of a state of one V per key.
+// NewValue returns the handle of a value state.
 func NewValue[V any](name string, opts ...Option) *Value[V] {
 	s := new(Value[V])
 	initHandle(&s.handle, name, shapeOf[V](keyed.KindValue), opts)

@@ -13,19 +13,18 @@ import (
 // MaxConformParallelism is the highest parallelism at which Conform runs a program.
 const MaxConformParallelism = 4
 
-// Conform runs script over the program that build makes, then ends all sources, in each of these ways: fed one by one
-// and in batches, with channels that hold two small batches so that operators are stopped in the middle of their
-// output, chained and each operator by itself, at parallelism 1 to MaxConformParallelism where the program sets none; and
-// with checkpoints and crashes at random points, after which the program goes on from the last checkpoint, perhaps with
-// another parallelism.
-// What comes to the sinks must be the same each time; in the same order where each operator has one subtask
-// and one input.
+// Conform runs script against the program and then ends all sources. It repeats this with records fed singly and in
+// batches, with tiny channels that block operators in the middle of their output, chained and unchained, at default
+// parallelism 1 to MaxConformParallelism, and with random checkpoints, crashes and rescaling. The sinks must receive
+// the same records each time, and in the same order if each operator has one subtask and one input.
 //
-// The script sends, and lets time pass; it wants nothing: Conform returns what came to the sinks, by UID, in the order
-// of the first way. In batches the records between two calls of Watermark, Idle, Advance or End are read together, so
-// the program must not depend on watermarks that its sources make by themselves, nor on the order of records of
-// different keys. What its operators remember must be state: whatever else they keep is lost in a crash. A timer that is
-// set for a time that the watermark has passed fires with the next watermark, and that is said again after a crash.
+// The script only sends input and advances time. Conform returns the sinks' records by UID, in the order of the first
+// run.
+//
+// In batches, the records between two calls of Watermark, Idle, Advance or End are read together. The program must
+// therefore not depend on automatically generated watermarks, or on the order between keys. Operators must keep their
+// data in state, since anything else is lost in a crash. A timer behind the watermark fires with the next watermark,
+// and a restore repeats the watermark.
 func Conform(t testing.TB, build func(env *stream.Env), script func(h *Harness)) map[string][]any {
 	t.Helper()
 	var first map[string][]any

@@ -17,8 +17,7 @@ import (
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
-// Checkpoint takes a checkpoint of the program where it stands and tells the program that it is complete. Not all
-// sources may have ended.
+// Checkpoint takes and completes a checkpoint. At least one source must still be running.
 func (h *Harness) Checkpoint() {
 	h.t.Helper()
 	h.run()
@@ -29,9 +28,8 @@ func (h *Harness) Checkpoint() {
 	h.checkpoint()
 }
 
-// Crash ends the program where it stands and starts it anew from the last checkpoint, or from the beginning if there is
-// none, with this parallelism of operators that set none; 0 is what it was. What was sent since then is sent again, and
-// time passes again; what came to the sinks since then counts once.
+// Crash restarts the program from the last checkpoint, or from the beginning if there is none, with the given default
+// parallelism; 0 keeps it. Input and time since then are replayed, and the output since then counts once.
 func (h *Harness) Crash(parallelism int) {
 	h.t.Helper()
 	h.alive()
@@ -50,8 +48,8 @@ func (h *Harness) Crash(parallelism int) {
 	h.replaying = false
 }
 
-// Drain stops the program as "flink-go stop --drain" does, and starts it anew from the savepoint: event time ends, so that windows
-// and timers fire that wait for it, and then the program goes on.
+// Drain stops the program like "flink-go stop --drain" and restores it from the savepoint. Event time ends first, so
+// pending windows and timers fire.
 func (h *Harness) Drain() {
 	h.t.Helper()
 	h.run()

@@ -15,8 +15,8 @@ import (
 	"github.com/flink-go/flink-go/graph/operator"
 )
 
-// Harness runs a program whose sources and sinks with a UID are in the hands of a test. See the package documentation.
-// The goroutine of the test uses it.
+// Harness runs a program and lets a test control the sources and sinks that have a UID. Use it only on the test's
+// goroutine.
 type Harness struct {
 	t        testing.TB
 	build    func(env *stream.Env)
@@ -63,19 +63,19 @@ type options struct {
 	crashes  *crashes // nil: none
 }
 
-// Parallelism is that of operators that set none; 1 unless set. Sources that are fed have parallelism 1 unless they
-// say otherwise, so that records come in the order in which they were sent.
+// Parallelism sets the default parallelism, which is otherwise 1. Replaced sources have parallelism 1 unless they set
+// their own, so that records keep their order.
 func Parallelism(n int) Option {
 	return Setting("parallelism.default", fmt.Sprint(n))
 }
 
-// Setting sets a configuration key that stands for what the program does not set, as stream.NewEnv reads them.
+// Setting sets a configuration key, as read by stream.NewEnv.
 func Setting(key, value string) Option {
 	return func(o *options) { o.settings[key] = value }
 }
 
-// New builds a program and starts it. What the program leaves undone is closed at the end of the test, which fails if
-// the program has failed and the test did not want that.
+// New builds and starts a program, and closes it at the end of the test. A job failure fails the test unless WantError
+// expects it.
 func New(t testing.TB, build func(env *stream.Env), opts ...Option) *Harness {
 	t.Helper()
 	o := options{settings: map[string]string{}}
@@ -194,15 +194,14 @@ func names[V any](m map[string]V) string {
 	return "those that the program has are " + fmt.Sprintf("%q", slices.Sorted(maps.Keys(m)))
 }
 
-// Send sends records to a source. Their event time is what the program's EventTime takes from them, if anything.
-// Records for a source of several subtasks go to them in turn.
+// Send sends records to a source, round robin if it has several subtasks. The program's EventTime, if any, assigns
+// their timestamps.
 func (h *Harness) Send(uid string, values ...any) {
 	h.t.Helper()
 	h.send(uid, stream.NoTimestamp, values)
 }
 
-// SendAt sends records with an event time, as a source that knows it. A program that takes event time from the records
-// keeps that.
+// SendAt sends records with a source timestamp. An EventTime that extracts timestamps from the records overrides it.
 func (h *Harness) SendAt(uid string, at time.Time, values ...any) {
 	h.t.Helper()
 	h.send(uid, at.UnixMilli(), values)
@@ -231,7 +230,7 @@ func (h *Harness) put(uid string, ts int64, values []any) {
 	}
 }
 
-// Watermark says that a source will send nothing of an earlier or equal event time. Event time cannot go back.
+// Watermark advances the watermark of a source. It cannot decrease.
 func (h *Harness) Watermark(uid string, at time.Time) {
 	h.t.Helper()
 	h.source(uid)
@@ -243,7 +242,7 @@ func (h *Harness) Watermark(uid string, at time.Time) {
 	h.step(func() { h.control(h.source(uid), func(f *fed) { f.Watermark(ts) }) })
 }
 
-// Idle says that a source does not hold back event time until its next record.
+// Idle marks a source as idle until its next record.
 func (h *Harness) Idle(uid string) {
 	h.t.Helper()
 	h.source(uid)
@@ -283,17 +282,17 @@ func (h *Harness) control(feeds []*fed, say func(*fed)) {
 	h.run()
 }
 
-// Now is the processing time of the program. It passes by Advance only.
+// Now is the program's processing time. Only Advance changes it.
 func (h *Harness) Now() time.Time { return h.runner.time.now }
 
-// Advance lets processing time pass: timers, timeouts and sources that wait for a time see each instant in order.
+// Advance moves processing time forward. Timers, timeouts and paced sources fire in time order.
 func (h *Harness) Advance(d time.Duration) {
 	h.t.Helper()
 	h.alive()
 	h.step(func() { h.try(func() error { return h.runner.advance(d) }) })
 }
 
-// Output returns the records of type T that have come to a sink since they were last asked for, in order.
+// Output returns a sink's records of type T since the last check, in order.
 func Output[T any](h *Harness, uid string) []T {
 	h.t.Helper()
 	s := h.taken(uid)
@@ -322,8 +321,8 @@ func (h *Harness) taken(uid string) sink {
 	return out
 }
 
-// Want wants exactly these records to have come to a sink since they were last asked for, in this order. It waits for
-// goroutines of the program, such as those of Async, that have less to show so far.
+// Want checks that a sink received exactly these records since the last check, in this order. If some are missing, it
+// waits for the program's goroutines, such as those of Async.
 //
 // Records are compared as by reflect.DeepEqual, but times at any depth as by Time.Equal.
 func (h *Harness) Want(uid string, want ...any) {
@@ -347,8 +346,7 @@ func (h *Harness) WantUnordered(uid string, want ...any) {
 	}
 }
 
-// WantTimes wants the records that come next to be asked for to have these event times; it does not take them. The
-// zero time stands for none.
+// WantTimes checks the timestamps of a sink's new records without consuming them. The zero time means no timestamp.
 func (h *Harness) WantTimes(uid string, want ...time.Time) {
 	h.t.Helper()
 	h.await(uid, len(want))
@@ -373,7 +371,7 @@ func (h *Harness) WantTimes(uid string, want ...time.Time) {
 	}
 }
 
-// WantError wants the program to have failed with an error that contains all these texts.
+// WantError checks that the program failed with an error that contains all these texts.
 func (h *Harness) WantError(texts ...string) {
 	h.t.Helper()
 	h.run()
@@ -399,8 +397,8 @@ func (h *Harness) Accumulator(name string) string {
 	return ""
 }
 
-// Counter returns a metric that counts, summed up over the subtasks of the operator with that UID: late records that
-// were dropped, records that were skipped, what functions count. Names of groups stand before it: "sensor.7.readings".
+// Counter returns a counter metric, summed over the subtasks of the operator with that UID. Group names prefix the
+// name, as in "sensor.7.readings".
 func (h *Harness) Counter(uid, name string) int64 {
 	h.t.Helper()
 	h.run()
@@ -419,8 +417,7 @@ func (h *Harness) Counter(uid, name string) int64 {
 	return 0
 }
 
-// How long a test waits, in real time, for goroutines of the program that have something to say: those that it is known
-// to have, and those that a function may have started.
+// How long a test waits in real time for output, if the program is known to have goroutines and otherwise.
 const (
 	patience = 10 * time.Second
 	courtesy = 500 * time.Millisecond

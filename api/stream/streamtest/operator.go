@@ -14,8 +14,8 @@ const (
 	outputUID = "output"
 )
 
-// OperatorHarness runs a fragment of a program with one input and one output, most often a single operator. Its verbs
-// are those of Harness; what the fragment itself ends with a UID, such as a side output, is there by Harness.
+// OperatorHarness runs a fragment with one input and one output, usually a single operator. Its methods mirror those of
+// Harness. Use Harness for sinks with a UID inside the fragment, such as those of side outputs.
 type OperatorHarness[T, U any] struct{ *Harness }
 
 // Operator makes a program of a source, the fragment and a sink.
@@ -85,7 +85,7 @@ func (h *OperatorHarness[T, U]) WantTimes(want ...time.Time) {
 	h.Harness.WantTimes(outputUID, want...)
 }
 
-// Source is a source for programs that only a Harness runs, which puts itself in its place: give it a UID.
+// Source is a placeholder source for programs that only a Harness runs. Give it a UID.
 func Source[T any]() stream.Source[T] {
 	return stream.Source[T]{Name: "Test", Open: func(*stream.RuntimeContext) (stream.Reader[T], error) {
 		return nil, errors.New("streamtest.Source has nothing to read: give it a UID and run the program by streamtest.New")

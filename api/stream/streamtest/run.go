@@ -20,12 +20,12 @@ import (
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
-// Result is what a program leaves behind.
+// Result is the result of Run.
 type Result struct {
 	Accumulators map[string]string // JSON value by name
 }
 
-// Run runs a bounded program to its end. The error is that of the program's faults, of a user function, or of ctx.
+// Run runs a bounded program to its end. It returns validation errors, the error of a user function, or that of ctx.
 func Run(ctx context.Context, build func(env *stream.Env)) (*Result, error) {
 	env := stream.NewEnv("test", nil)
 	build(env)

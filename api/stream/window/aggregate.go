@@ -8,7 +8,7 @@ import (
 	"github.com/flink-go/flink-go/internal/windowing"
 )
 
-// Aggregate folds the records of each window into one result. in is a keyed stream, or a plain one for windows over
+// Aggregate folds the records of each window into one result. in is a keyed stream, or a non-keyed one for windows over
 // all records.
 func Aggregate[K comparable, T, A, R any](
 	in stream.Input[K, T], spec Spec, agg stream.Aggregator[T, A, R],
@@ -23,8 +23,8 @@ func AggregateRef[K comparable, T, A, R any](
 	return aggregate[K, A, R](describe(in, "WindowAggregate", spec), foldOf(agg))
 }
 
-// Reduce combines the records of each window into one: the first as it is, each further one by f(so far, record). f
-// must be associative, because parts of a window may be reduced apart.
+// Reduce combines the records of each window with f(accumulated, record), starting from the first record. f must be
+// associative, because parts of a window may be reduced separately.
 func Reduce[K comparable, T any](in stream.Input[K, T], spec Spec, f func(sum, v T) T) *stream.Stream[Result[K, T]] {
 	t := describe(in, "WindowReduce", spec)
 	return aggregate[K, T, T](t, reduceFold(t, f))
@@ -37,7 +37,7 @@ func Counts[K comparable, T any](in stream.Input[K, T], spec Spec) *stream.Strea
 
 var countFold = sumFold[int64](func(n, _ any) { *n.(*int64)++ })
 
-// Sums adds up a number of the records of each window.
+// Sums adds up a numeric value of the records in each window.
 func Sums[K comparable, T any, N stream.Number](
 	in stream.Input[K, T], spec Spec, number func(T) N,
 ) *stream.Stream[Result[K, N]] {
@@ -46,9 +46,9 @@ func Sums[K comparable, T any, N stream.Number](
 	return aggregate[K, N, N](t, sumFold[N](func(sum, v any) { *sum.(*N) += number(*v.(*T)) }))
 }
 
-// MinBy returns the record of each window that has the smallest value. Of records with equal values it keeps the first
-// to arrive, unless parts of the window are aggregated apart, as in sliding windows, sessions and Combine. A NaN loses
-// against every number.
+// MinBy returns the record with the smallest value in each window. Among equal values it keeps the first to arrive,
+// unless parts of the window are aggregated separately, as in sliding windows, sessions and Combine. Any number is
+// preferred to NaN.
 func MinBy[K comparable, T any, V cmp.Ordered](
 	in stream.Input[K, T], spec Spec, value func(T) V,
 ) *stream.Stream[Result[K, T]] {

@@ -6,28 +6,28 @@ import (
 	"github.com/flink-go/flink-go/internal/windowing"
 )
 
-// Evictor removes records from a window when it fires. The window then keeps all of its records until it is over, also
-// for an aggregate. One object serves all keys, windows and subtasks.
+// Evictor removes records from a window when it fires. With an evictor, a window stores its records even for an
+// aggregate. One object serves all keys, windows and subtasks.
 type Evictor interface {
-	// EvictBefore removes what the function shall not see.
+	// EvictBefore removes records before the window function runs.
 	EvictBefore(r *Records)
-	// EvictAfter removes what the next firing of the window shall not see.
+	// EvictAfter removes records after the window function has run.
 	EvictAfter(r *Records)
 }
 
-// Records is the contents of a window in the order in which they came, as an Evictor sees them during a call.
+// Records is the contents of a window in arrival order. It is valid during a call of an Evictor.
 type Records windowing.Records
 
 func (r *Records) impl() *windowing.Records { return (*windowing.Records)(r) }
 
-// Len is the number of records, those included that the call has removed.
+// Len is the number of records, including those removed during this call.
 func (r *Records) Len() int { return r.impl().Len() }
 
 // At is record i, from 0: a *T of the stream's record type T, which must not be changed.
 func (r *Records) At(i int) any { return r.impl().At(i) }
 
-// Timestamp is the event time of record i, stream.NoTimestamp if it has none; in windows of processing time it is when
-// the record came.
+// Timestamp is the event time of record i, or stream.NoTimestamp if it has none. In processing-time windows it is the
+// arrival time.
 func (r *Records) Timestamp(i int) int64 { return r.impl().Timestamp(i) }
 
 // Remove removes record i.
@@ -42,16 +42,16 @@ func (r *Records) Watermark() int64 { return r.impl().Watermark() }
 // Now is the processing time in milliseconds since 1970.
 func (r *Records) Now() int64 { return r.impl().Now() }
 
-// CountEvictor leaves the last n records.
+// CountEvictor keeps the last n records.
 func CountEvictor(n int) Evictor { return builtinEvictor{windowing.CountEvictor(n)} }
 
-// TimeEvictor leaves the records that are less than d older than the newest one. Records without a timestamp stay.
+// TimeEvictor keeps the records that are less than d older than the newest one, and those without a timestamp.
 func TimeEvictor(d time.Duration) Evictor { return builtinEvictor{windowing.TimeEvictor(d)} }
 
-// DeltaEvictor leaves the records that are less than threshold away from the last one.
+// DeltaEvictor keeps the records whose delta to the last one is less than threshold.
 func DeltaEvictor[T any](threshold float64, delta func(v, last T) float64) Evictor {
 	return builtinEvictor{windowing.DeltaEvictor(deltaOf(threshold, delta))}
 }
 
-// EvictAfter makes an Evictor of this package remove records after the function has seen them.
+// EvictAfter makes a built-in Evictor run after the window function instead of before it.
 func EvictAfter(e Evictor) Evictor { return builtinEvictor{windowing.EvictAfter(importEvictor(e))} }

@@ -7,12 +7,11 @@ import (
 	"github.com/flink-go/flink-go/internal/windowing"
 )
 
-// Join calls f with each pair of records of a and b that have the same key and are in the same window, when the window
-// fires. Records of a key that has none on the other side have no result. A result has the event time of the last
-// millisecond of its window.
+// Join is an inner window join. When a window fires, it calls f with each pair of records from a and b that have the
+// same key. A result's timestamp is the last millisecond of its window.
 //
-// The event time of the two is that of the slower one. Late records are counted, or go to what LateFirst and
-// LateSecond return. Sessions grow by records of both sides.
+// The operator's watermark is the minimum of both inputs. Late records are reported, or go to LateFirst and LateSecond.
+// Records of both inputs extend a session.
 func Join[K comparable, A, B, U any](
 	a stream.Input[K, A], b stream.Input[K, B], spec Spec, f func(a A, b B) U,
 ) *stream.Stream[U] {
@@ -26,8 +25,8 @@ func Join[K comparable, A, B, U any](
 	}))
 }
 
-// JoinRef is Join without a copy of the records, for a function that may emit any number of results per pair, or
-// return an error, which fails the attempt. a and b must not be changed and are valid during the call only.
+// JoinRef is Join without copying the records. f may emit any number of results per pair, or return an error, which
+// fails the attempt. The pointers are read-only and valid only during the call.
 func JoinRef[K comparable, A, B, U any](
 	a stream.Input[K, A], b stream.Input[K, B], spec Spec, f func(a *A, b *B, emit func(U)) error,
 ) *stream.Stream[U] {
@@ -54,14 +53,14 @@ func joining(
 	return t
 }
 
-// CoProcessor is a Processor of the records that two streams have in a window of a key, with the same optional
-// methods. Either side may be without records.
+// CoProcessor is a Processor for the records of two streams in one key's window, with the same optional methods. Either
+// side may be empty.
 type CoProcessor[K comparable, A, B, U any] interface {
 	Process(ctx *Context[K, U], a iter.Seq[A], b iter.Seq[B]) error
 }
 
-// CoGroup calls p with the records of a and b in each window of each key that either of them has records in: what a
-// Join is when records without a partner count too. See Join for time and late records.
+// CoGroup calls p for each key and window in which a or b has records, so it can express outer joins. See Join for
+// watermarks and late records.
 func CoGroup[K comparable, A, B, U any](
 	a stream.Input[K, A], b stream.Input[K, B], spec Spec, p CoProcessor[K, A, B, U],
 ) *stream.Stream[U] {

@@ -5,8 +5,8 @@ import (
 	"github.com/flink-go/flink-go/internal/windowing"
 )
 
-// Late returns the records that were late for all of their windows: late := window.Late[Reading](means). result is
-// what a verb of this package returned, without a Combine in its Spec. Unless the program reads them, they are
+// Late returns the records that were late for all their windows: late := window.Late[Reading](means). result must come
+// from a transformation of this package whose Spec has no Combine. Late records that the program does not read are
 // reported as dropped.
 func Late[T, U any](result *stream.Stream[U]) *stream.Stream[T] {
 	return stream.LateOutput("Late", result, 0, stream.NewOutputTag[T](windowing.LateOutput))

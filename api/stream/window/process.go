@@ -8,24 +8,25 @@ import (
 	"github.com/flink-go/flink-go/internal/windowing"
 )
 
-// Processor is a function of what a window holds when it fires: of all of its records, or of the result of an
-// aggregate. Each subtask works on a shallow copy of the object that the program gave. It may also be a
-// stream.Opener, an io.Closer, and have
+// Processor is a window function. When a window fires, it receives all records or the result of an aggregate. Each
+// subtask works on its own copy of the object. It may also implement stream.Opener, io.Closer and these methods:
 //
 //	WindowState() []state.Descriptor
 //	GlobalState() []state.Descriptor
 //	Clear(ctx *window.Context[K, U]) error
 //
-// WindowState declares states that each window of each key has for itself, from its first firing until it is over; it
-// is not for windows that merge. GlobalState declares states that the windows of a key share, which stay until the
-// function clears them. Both are used through the Context. Clear is called when a window is over, fired or not; it
-// may emit. States of the window are cleared afterwards. An error fails the attempt.
+// WindowState declares state per key and window, which lasts from the window's first firing until it expires. Merging
+// windows do not support it. GlobalState declares state per key, which lasts until the function clears it. Both are
+// accessed through the Context.
+//
+// Clear is called when a window expires, whether or not it has fired, and may emit records. The window's state is
+// cleared afterwards. An error fails the attempt.
 type Processor[K comparable, V, U any] interface {
 	Process(ctx *Context[K, U], v V) error
 }
 
-// Context is what a Processor may use during a call, besides the stream.RuntimeContext. As SideOutputs it is what
-// OutputTag.Emit takes.
+// Context is passed to a Processor and is valid during the call. It embeds stream.RuntimeContext, and OutputTag.Emit
+// accepts it.
 type Context[K comparable, U any] struct {
 	*stream.RuntimeContext
 	stream.SideOutputs
@@ -48,15 +49,14 @@ func (c *Context[K, U]) Emit(v U) {
 	c.impl.Emit(c.out)
 }
 
-// WindowState is where the states that WindowState declares are those of this window.
+// WindowState returns the context for the per-window states that the Processor declares.
 func (c *Context[K, U]) WindowState() state.Context { return c.impl.WindowState() }
 
-// GlobalState is where the states that GlobalState declares are those of the key.
+// GlobalState returns the context for the per-key states that the Processor declares.
 func (c *Context[K, U]) GlobalState() state.Context { return c.impl.GlobalState() }
 
-// Process calls p with the records of each window when it fires, in the order in which they came; those of sessions
-// that merged come one session after the other. p may range over them more than once, during the call only. It gets
-// copies, which it may change and keep.
+// Process calls p with the records of each window when it fires, in arrival order; merged sessions follow one another.
+// p may range over the records repeatedly during the call. It receives copies, which it may change and keep.
 func Process[K comparable, T, U any](
 	in stream.Input[K, T], spec Spec, p Processor[K, iter.Seq[T], U],
 ) *stream.Stream[U] {
@@ -79,8 +79,8 @@ type processorFunc[K comparable, V, U any] func(ctx *Context[K, U], v V) error
 // Process implements Processor.
 func (f processorFunc[K, V, U]) Process(ctx *Context[K, U], v V) error { return f(ctx, v) }
 
-// AggregateWith aggregates each window as Aggregate does and calls p with the result: it holds one accumulator per
-// window and not its records, and knows key, window and states.
+// AggregateWith aggregates each window incrementally, like Aggregate, and calls p with the result. p has access to the
+// key, the window and state, while the window stores only an accumulator.
 func AggregateWith[K comparable, T, A, R, U any](
 	in stream.Input[K, T], spec Spec, agg stream.Aggregator[T, A, R], p Processor[K, R, U],
 ) *stream.Stream[U] {

@@ -8,41 +8,42 @@ import (
 	"github.com/flink-go/flink-go/internal/windowing"
 )
 
-// Spec says which windows there are and when they fire. Its methods return a changed copy. What is wrong with it is
-// reported by the verb that uses it.
+// Spec defines windows and when they fire. Its methods return a modified copy. The transformation that uses a Spec
+// reports its validation errors.
 type Spec struct{ impl windowing.Spec }
 
-// Tumbling is windows of one size, one after the other.
+// Tumbling defines consecutive, non-overlapping windows of a fixed size.
 func Tumbling(size time.Duration) Spec {
 	return Spec{windowing.Spec{Shape: windowing.Tumbling, Size: size, Slide: size}}
 }
 
-// Sliding is windows of one size that begin every slide: overlapping if slide is smaller than size, with gaps if it
-// is larger. Records in gaps belong to no window and are reported as dropped.
+// Sliding defines windows of a fixed size that start every slide. They overlap if slide is smaller than size, and leave
+// gaps if it is larger. Records in gaps are reported as dropped.
 func Sliding(size, slide time.Duration) Spec {
 	return Spec{windowing.Spec{Shape: windowing.Sliding, Size: size, Slide: slide}}
 }
 
-// CalendarDay is the days of a time zone. A day lasts from the first instant of its date to that of the next date, so
-// it has 23 or 25 hours when daylight saving time changes. Where midnight is skipped the day starts when the clocks
-// jump, and where it is repeated, at the first one. time.Local is refused, because it differs between machines.
+// CalendarDay defines one window per day in a time zone. A day lasts from the first instant of its date to that of the
+// next, so it has 23 or 25 hours when daylight saving time changes. If midnight is skipped, the day starts when the
+// clocks jump; if it is repeated, at the first one. time.Local is rejected, because it differs between machines.
 func CalendarDay(loc *time.Location) Spec {
 	return Spec{windowing.Spec{Shape: windowing.CalendarDay, Calendar: windowing.Calendar{Location: loc}}}
 }
 
-// CalendarWeek is the weeks of a time zone that start on the weekday first: time.Monday for ISO weeks. See CalendarDay.
+// CalendarWeek defines one window per week in a time zone, starting on the weekday first (time.Monday for ISO weeks).
+// See CalendarDay.
 func CalendarWeek(loc *time.Location, first time.Weekday) Spec {
 	calendar := windowing.Calendar{Location: loc, FirstDay: first}
 	return Spec{windowing.Spec{Shape: windowing.CalendarWeek, Calendar: calendar}}
 }
 
-// CalendarMonth is the months of a time zone. See CalendarDay.
+// CalendarMonth defines one window per month in a time zone. See CalendarDay.
 func CalendarMonth(loc *time.Location) Spec {
 	return Spec{windowing.Spec{Shape: windowing.CalendarMonth, Calendar: windowing.Calendar{Location: loc}}}
 }
 
-// Session is windows of activity: a session of a key grows as long as no two records are more than gap apart. It ends
-// gap after its last record, and a record at just that time still belongs to it.
+// Session defines session windows. A key's session grows while its records are at most gap apart. It ends gap after its
+// last record, and a record at exactly that time still extends it.
 func Session(gap time.Duration) Spec {
 	return Spec{windowing.Spec{Shape: windowing.Session, Size: gap}}
 }
@@ -59,31 +60,30 @@ func SessionBy[T any](gap func(v *T) time.Duration) Spec {
 	return Spec{described}
 }
 
-// Global is one window of all records, which never fires unless a trigger says so.
+// Global defines one endless window, which fires only with a custom trigger.
 func Global() Spec { return Spec{windowing.Spec{Shape: windowing.Global}} }
 
-// Count is windows of n records of a key, one after the other. What is left at the end of input has no result and is
+// Count defines consecutive windows of n records per key. An incomplete window at the end of input has no result and is
 // reported as dropped.
 func Count(n int) Spec {
 	return Spec{windowing.Spec{Shape: windowing.Count, Count: int64(n), Step: int64(n)}}
 }
 
-// CountSliding fires each time that slide more records of a key have come, with the last size of them.
+// CountSliding fires after every slide records of a key, with the last size records.
 func CountSliding(size, slide int) Spec {
 	return Spec{windowing.Spec{Shape: windowing.CountSliding, Count: int64(size), Step: int64(slide)}}
 }
 
-// Assigner gives records their windows: for windows that no function of this package makes. One object serves all
-// subtasks.
+// Assigner assigns records to custom windows. One object serves all subtasks.
 type Assigner interface {
-	// Assign appends the windows of a record to dst. v points to it: a *T of the stream's record type T, valid during
-	// the call. ts is its event time in milliseconds since 1970, or when it came if the Spec says ProcessingTime.
+	// Assign appends a record's windows to dst. v is a *T of the stream's record type T and is valid during the call.
+	// ts is the record's event time in Unix milliseconds, or its arrival time with Spec.ProcessingTime.
 	Assign(dst []Window, v any, ts int64) []Window
-	// Merges tells whether windows of a key that overlap or touch become one, as sessions do.
+	// Merges reports whether a key's overlapping or adjacent windows merge, as sessions do.
 	Merges() bool
 }
 
-// Assign is windows that an Assigner makes.
+// Assign defines windows with a custom Assigner.
 func Assign(a Assigner) Spec {
 	described := windowing.Spec{Shape: windowing.Custom}
 	if !stream.IsNil(a) {
@@ -92,51 +92,48 @@ func Assign(a Assigner) Spec {
 	return Spec{described}
 }
 
-// Offset moves the start of tumbling or sliding windows: Tumbling(24*time.Hour).Offset(-8*time.Hour) is the days of
-// UTC+8. Its size must be less than that of the slide.
+// Offset shifts the start of tumbling or sliding windows: Tumbling(24*time.Hour).Offset(-8*time.Hour) gives days in
+// UTC+8. Its absolute value must be less than the slide.
 func (s Spec) Offset(d time.Duration) Spec {
 	s.impl.Offset, s.impl.HasOffset = d, true
 	return s
 }
 
-// Lateness keeps windows for d of event time after they have fired, for records that come late. The default is 0.
+// Lateness sets the allowed lateness: windows accept late records for d of event time after their end. The default is
+// 0.
 func (s Spec) Lateness(d time.Duration) Spec {
 	s.impl.Lateness, s.impl.HasLateness = d, true
 	return s
 }
 
-// ProcessingTime makes windows of the time at which records come, by the clock of the machine. Event time and
-// watermarks do not count.
+// ProcessingTime assigns records by the wall clock at their arrival. Event time and watermarks are ignored.
 func (s Spec) ProcessingTime() Spec {
 	s.impl.Processing = true
 	return s
 }
 
-// EarlyEvery fires open windows every d, of the time that the windows are in, with what they have so far, besides at
-// their end.
+// EarlyEvery also fires open windows every d, in the windows' time domain, with their contents so far.
 func (s Spec) EarlyEvery(d time.Duration) Spec {
 	s.impl.Early, s.impl.HasEarly = d, true
 	return s
 }
 
-// Combine aggregates in two phases: each subtask before the exchange adds up its own records, slice by slice, and
-// sends one accumulator per key and slice. That saves most of the exchange where keys repeat, above all between
-// machines and where few keys have most records; where they hardly repeat it costs. Results are the same. Within
-// the allowed lateness, a window fires once more per accumulator, not per record.
+// Combine pre-aggregates upstream of the shuffle: each subtask sends one accumulator per key and slice of time. This
+// saves most network traffic if keys repeat or are skewed, and only adds cost if they rarely repeat. The results are
+// the same. Within the allowed lateness, a window fires again per accumulator instead of per record.
 func (s Spec) Combine() Spec {
 	s.impl.Combine = true
 	return s
 }
 
-// Trigger replaces the trigger that windows of this kind have: EventTimeTrigger, ProcessingTimeTrigger,
-// CountTrigger for CountSliding, that and PurgingTrigger for Count, NeverTrigger for Global.
+// Trigger replaces the default trigger, which is EventTimeTrigger or ProcessingTimeTrigger for time windows,
+// CountTrigger for CountSliding, a purging CountTrigger for Count, and NeverTrigger for Global.
 func (s Spec) Trigger(t Trigger) Spec {
 	s.impl.Trigger, s.impl.HasTrigger = importTrigger(t), true
 	return s
 }
 
-// Evictor removes records from windows when they fire. The windows then keep all of their records, also for an
-// aggregate.
+// Evictor removes records from windows when they fire. The windows then store their records, even for an aggregate.
 func (s Spec) Evictor(e Evictor) Spec {
 	s.impl.Evictor, s.impl.HasEvictor = importEvictor(e), true
 	return s

@@ -8,8 +8,8 @@ import (
 	"github.com/flink-go/flink-go/internal/windowing"
 )
 
-// Window is a span of time in milliseconds since 1970. That of Global, Count and CountSliding is all of time, from
-// math.MinInt64 to math.MaxInt64.
+// Window is a time span in Unix milliseconds. For Global, Count and CountSliding it runs from math.MinInt64 to
+// math.MaxInt64.
 type Window struct {
 	Start int64 // inclusive
 	End   int64 // exclusive
@@ -26,9 +26,9 @@ func (w Window) MaxTimestamp() int64 { return w.End - 1 }
 
 func (w Window) String() string { return windowing.Window(w).String() }
 
-// Result is what a window makes of the records of one key.
+// Result is the value of one window for one key.
 type Result[K comparable, R any] struct {
-	Key    K // stream.NoKey{} for a stream without key
+	Key    K // stream.NoKey{} for a non-keyed stream
 	Window Window
 	Value  R
 }
