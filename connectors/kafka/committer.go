@@ -99,7 +99,7 @@ func (c *committer) NotifyCheckpointComplete(checkpoint int64) error {
 // Unfinished makes a bounded source wait for the checkpoint that commits its last offsets.
 func (c *committer) Unfinished() bool { return !maps.Equal(c.current(), c.completed) }
 
-func (c *committer) close() {
+func (c *committer) finishCommits() {
 	close(c.next)
 	timeout := lastCommitTimeout
 	if c.task.Context().Err() != nil { // a restart must not wait for an unreachable broker

@@ -124,7 +124,7 @@ func (c *consumer) Close() error {
 	c.room.Signal()
 	c.mu.Unlock()
 	c.running.Wait()
-	c.committer.close()
+	c.finishCommits()
 	c.client.Close()
 	return nil
 }

@@ -69,8 +69,8 @@ func (r *remoteReader) Next(v *event) (int64, stream.Status, error) {
 }
 
 func (r *remoteReader) SetWake(wake func()) { r.wake = wake }
-func (r *remoteReader) Pause()              { r.client.log("pause ", r.split) }
-func (r *remoteReader) Resume()             { r.client.log("resume ", r.split) }
+func (r *remoteReader) Pause()              { _ = r.client.log("pause ", r.split) }
+func (r *remoteReader) Resume()             { _ = r.client.log("resume ", r.split) }
 
 func (r *remoteReader) SnapshotState(ctx *stream.SnapshotContext) error {
 	return r.client.log("split ", r.split, " in ", ctx.CheckpointID())
