@@ -22,7 +22,7 @@ import (
 // need the same.
 type NewRegisterServerHandler func(ctx *stream.RuntimeContext) RegisterServerHandler
 
-// RaftRegisterServerHandler, the default, keeps topics in the Raft registry of the job's cluster, or in the shared one
+// RaftRegisterServerHandler is the default. It keeps topics in the registry of the job's cluster, or in the shared one
 // that nettyconnector.registerserver.address names.
 func RaftRegisterServerHandler(ctx *stream.RuntimeContext) RegisterServerHandler {
 	if sharedregistry.Address(ctx.Pipelines().Settings) != "" {
