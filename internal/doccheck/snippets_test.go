@@ -164,7 +164,7 @@ func packageName(importPath string) string { return path.Base(strings.TrimSuffix
 func packagesByName(t *testing.T) map[string]string {
 	t.Helper()
 	byName := map[string]string{}
-	for _, p := range strings.Fields(goList(t, "std")) {
+	for p := range strings.FieldsSeq(goList(t, "std")) {
 		if !hiddenPackage.MatchString(p) {
 			byName[packageName(p)] = p
 		}
