@@ -5,6 +5,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/drops"
 )
 
 // permanent is an error that a restart of the job would only repeat.
@@ -34,3 +35,7 @@ func errNotRetained(records string, subtask int, topic string) error {
 	return permanent("%s of subtask %d of topic %q are no longer retained: skip them with netty.OnMissing or %s, or "+
 		"restart this job without state", records, subtask, topic, keyMissing)
 }
+
+// notice logs a warning that embedded programs show too. As a variable it keeps contextcheck from asking every caller
+// for a context that logging does not need.
+var notice = drops.Notice

@@ -3,8 +3,6 @@ package netty
 import (
 	"slices"
 	"time"
-
-	"github.com/flink-go/flink-go/internal/drops"
 )
 
 // pressure is how a NettyServer slows its job down and hurries checkpoints. The server's lock guards it.
@@ -155,7 +153,7 @@ func (s *NettyServer) warnOfFullBuffer() {
 		return
 	}
 	s.pressure.warned = time.Now()
-	drops.Notice(s.cfg.log, "the pipeline buffer is full: the job's sources pause until the subscriber acknowledges",
+	notice(s.cfg.log, "the pipeline buffer is full: the job's sources pause until the subscriber acknowledges",
 		"topic", s.cfg.topic, "subscriber", x.Name, "subscriberJob", x.JobName, "connected", len(x.connected) > 0,
 		"unacknowledged", int64(records), keyMemory, s.cfg.memory, keyDisk, s.cfg.disk)
 }

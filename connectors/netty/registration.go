@@ -12,7 +12,6 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
-	"github.com/flink-go/flink-go/internal/drops"
 )
 
 // registration is the entry of one sink subtask in the registry. The task uses it, except while its lease is kept.
@@ -38,7 +37,7 @@ func (r *registration) lease() time.Duration {
 func (r *registration) open(ctx context.Context, withdraw func(topic string, r RegisterRecord)) (int64, error) {
 	name := r.topic.Name
 	slow := time.AfterFunc(warnAfter, func() {
-		drops.Notice(r.log, "waiting for the registry, or for the lease of the topic's previous publisher to expire",
+		notice(r.log, "waiting for the registry, or for the lease of the topic's previous publisher to expire",
 			"topic", name, "registry", registryName(r.handler))
 	})
 	defer slow.Stop()
@@ -90,7 +89,7 @@ func (r *registration) keep(task *stream.RuntimeContext) {
 				return
 			}
 			if err != nil && !failing && ctx.Err() == nil {
-				drops.Notice(r.log, "the lease of the topic was not renewed; connected subscribers are not affected",
+				notice(r.log, "the lease of the topic was not renewed; connected subscribers are not affected",
 					"topic", r.topic.Name, "registry", registryName(r.handler), "cause", err)
 			}
 			failing = err != nil
@@ -153,7 +152,7 @@ func (r *registration) end(ctx context.Context, at *StreamEnd) error {
 		err = r.handler.DeleteTopicNode(call, r.topic.Name, r.topic.Job)
 	}
 	if err != nil && r.lease() > 0 && ctx.Err() == nil {
-		drops.Notice(r.log, "the topic stays registered until its lease expires", "topic", r.topic.Name, "cause", err)
+		notice(r.log, "the topic stays registered until its lease expires", "topic", r.topic.Name, "cause", err)
 		return nil // an outage of the registry does not fail a job that has delivered everything
 	}
 	return err

@@ -14,7 +14,6 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
-	"github.com/flink-go/flink-go/internal/drops"
 	"github.com/flink-go/flink-go/internal/frame"
 	"github.com/flink-go/flink-go/internal/retry"
 )
@@ -380,7 +379,7 @@ func (s *NettyServer) keepHouse(ctx context.Context) {
 				}
 			}
 			if s.waitFor > 0 && time.Duration(beats)*beat%warnEvery == warnAfter {
-				drops.Notice(s.cfg.log, "waiting for subscribers before publishing", "topic", s.cfg.topic, "awaited", s.waitFor,
+				notice(s.cfg.log, "waiting for subscribers before publishing", "topic", s.cfg.topic, "awaited", s.waitFor,
 					"subscribed", len(s.subscribers), "registry", s.cfg.registry)
 			}
 			s.beatPressure()

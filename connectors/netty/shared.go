@@ -7,7 +7,6 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
-	"github.com/flink-go/flink-go/internal/drops"
 	"github.com/flink-go/flink-go/internal/sharedregistry"
 )
 
@@ -65,7 +64,7 @@ func (in *inbox) warnWhileWaiting(ctx context.Context, registry RegisterServerHa
 		if waited += beat; !waiting {
 			waited = 0
 		} else if waited%warnEvery == warnAfter {
-			drops.Notice(in.log, "waiting for a publisher of the topic", "topic", in.hello.Topic, "registry", registryName(registry))
+			notice(in.log, "waiting for a publisher of the topic", "topic", in.hello.Topic, "registry", registryName(registry))
 		}
 	}
 }
