@@ -82,9 +82,18 @@ metrics.reporter.p: {factory.class: prometheus, port: 1}
 	}
 }
 
+// Operators set a list of plain names to keep credentials from jobs.
+func TestPlainWorkerEnvReplacesTheDefault(t *testing.T) {
+	for list, want := range map[string][]string{"MINE;OTHER": {"MINE", "OTHER"}, "[]": nil} {
+		if got := load(t, "", nil, "worker.env="+list).WorkerEnvironment(); !slices.Equal(got, want) {
+			t.Errorf("worker.env=%s gives %q, want %q", list, got, want)
+		}
+	}
+}
+
 func TestStorageOptions(t *testing.T) {
 	c := load(t, "", nil, "s3.endpoint=minio:9000", "s3.access.key=id", "s3.secret-key=hunter2", "s3.path-style-access=TRUE",
-		"env.hadoop.conf.dir=/etc/hadoop", "containerized.taskmanager.env.Mode=a,b", "worker.env=MINE;-GOOGLE_*;-USER")
+		"env.hadoop.conf.dir=/etc/hadoop", "containerized.taskmanager.env.Mode=a,b", "worker.env=+MINE;-GOOGLE_*;-USER")
 	if w := c.Warnings(); len(w) > 0 {
 		t.Errorf("warnings %q", w)
 	}

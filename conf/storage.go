@@ -60,11 +60,17 @@ func (c *Config) ApplyStorage() error {
 // WorkerEnvironment lists the environment of workers: NAME inherits a variable of the TaskManager, and NAME=value sets
 // one. A later entry overrides an earlier one.
 func (c *Config) WorkerEnvironment() []string {
-	env := append(storageVariables(), assignments(c.storageEnvironment())...)
-	for _, entry := range WorkerEnv.Get(c) {
+	var env []string
+	entries, set := WorkerEnv.Lookup(c)
+	plain := func(entry string) bool { return !strings.HasPrefix(entry, "+") && !strings.HasPrefix(entry, "-") }
+	if replaces := set && (len(entries) == 0 || slices.ContainsFunc(entries, plain)); !replaces {
+		env = storageVariables()
+	}
+	env = append(env, assignments(c.storageEnvironment())...)
+	for _, entry := range entries {
 		pattern, withhold := strings.CutPrefix(entry, "-")
 		if !withhold {
-			env = append(env, entry)
+			env = append(env, strings.TrimPrefix(entry, "+"))
 			continue
 		}
 		prefix, wildcard := strings.CutSuffix(pattern, "*")

@@ -44,7 +44,7 @@ func (s *Server) explain(ctx context.Context, q *query) (any, error) {
 	all := explain.Findings(f)
 	out := explanationView(f, all[0])
 	for _, found := range all[1:] {
-		out.Also = append(out.Also, explanationView(f, found))
+		out.Also = new(append(out.Findings()[1:], explanationView(f, found)))
 	}
 	return out, nil
 }

@@ -50,8 +50,17 @@ type Explanation struct {
 	Since    int64          `json:"since"` // ms since 1970, 0: not known
 	Now      int64          `json:"now"`
 	// Health sums the cause up: healthy, starting, idle, slow, dropping, stalled, failing, unknown or ended.
-	Health string        `json:"health"`
-	Also   []Explanation `json:"also,omitempty"` // further findings, the more important first
+	Health string `json:"health"`
+	// Also has further findings, the more important first. It is a pointer so that explanations stay comparable.
+	Also *[]Explanation `json:"also,omitempty"`
+}
+
+// Findings returns e and its further findings.
+func (e Explanation) Findings() []Explanation {
+	if e.Also == nil {
+		return []Explanation{e}
+	}
+	return append([]Explanation{e}, *e.Also...)
 }
 
 // Explain asks why a job is slow, behind or not firing. The answer may take a second or two, in which its tasks are watched.

@@ -17,7 +17,7 @@ import (
 type RuntimeContext struct {
 	op     *operator.Context
 	states *state.Operator // nil: none yet
-	claims []string        // of the job's sinks, for a sink
+	claims *[]string       // of the job's sinks; nil: the operator is no sink
 	source *sourceContext  // nil: the operator is no source
 }
 

@@ -84,7 +84,7 @@ func (n *node) describeSink(info SinkInfo) *StreamSink {
 
 func (n *node) sinkContext(b *operators.Base) *RuntimeContext {
 	ctx := b.Runtime.(*RuntimeContext)
-	ctx.claims = n.env.claims
+	ctx.claims = &n.env.claims
 	return ctx
 }
 

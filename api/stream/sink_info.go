@@ -17,7 +17,12 @@ type SinkInfo struct {
 }
 
 // SinkClaims returns to a sink the SinkInfo.Claim of all sinks of its job, so that it can acquire them in one step.
-func (c *RuntimeContext) SinkClaims() []string { return c.claims }
+func (c *RuntimeContext) SinkClaims() []string {
+	if c.claims == nil {
+		return nil
+	}
+	return *c.claims
+}
 
 // DescribeSink returns sink with a description. If the result is wrapped in another Sink, To cannot see the description
 // and the faults fail the sink when it opens.

@@ -81,18 +81,23 @@ func checkEnv(ctx context.Context, binary string, environ []string, c *conf.Conf
 	provided := slices.Concat(strings.Split(list, ","), conf.WorkerEnv.Get(c))
 	missing := slices.DeleteFunc(read, func(name string) bool {
 		_, set := lookupEnv(environ, name)
-		return !set || setByWorker(name) || ofMachine(name) || slices.Contains(provided, name)
+		return !set || setByWorker(name) || ofMachine(name) || lists(provided, name)
 	})
 	if len(missing) > 0 && client != nil {
 		provided = clusterWorkerEnv(ctx, client)
-		missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(provided, name) })
+		missing = slices.DeleteFunc(missing, func(name string) bool { return lists(provided, name) })
 	}
 	if len(missing) == 0 {
 		return nil
 	}
 	return fmt.Errorf("the program reads environment variables that are set here but not in its workers: %s\n"+
-		"Forward them with --env %s, or unset them. If the TaskManagers provide them, add -D '%s=%s'",
-		strings.Join(missing, ", "), strings.Join(missing, " --env "), conf.WorkerEnv.Key, strings.Join(missing, ";"))
+		"Forward them with --env %s, or unset them. If the TaskManagers provide them, add -D '%s=+%s'",
+		strings.Join(missing, ", "), strings.Join(missing, " --env "), conf.WorkerEnv.Key, strings.Join(missing, ";+"))
+}
+
+// lists reports whether the entries of worker.env name a variable.
+func lists(entries []string, name string) bool {
+	return slices.Contains(entries, name) || slices.Contains(entries, "+"+name)
 }
 
 // clusterWorkerEnv returns worker.env as the JobManager has it, which usually shares its configuration with the

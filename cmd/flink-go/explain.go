@@ -34,7 +34,7 @@ func newExplain(a *app) *cobra.Command {
 			if asJSON {
 				return printJSON(a.out, e)
 			}
-			for _, found := range append([]rest.Explanation{e}, e.Also...) {
+			for _, found := range e.Findings() {
 				a.say("%s", printable(found.Sentence))
 				if proof := proofOf(&found); proof != "" {
 					a.say("%s", proof)

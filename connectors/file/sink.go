@@ -25,16 +25,22 @@ type sinkConfig struct {
 	rollSize    int64
 	rollEvery   time.Duration
 	suffix      string
-	header      []byte      // at the start of each file
 	compression Compression // 0: none
 	spreadsheet bool
-	partitions  []partitionColumn
 	maxOpen     int // parts in progress per subtask
-	faults      []string
+	*sinkLists
+}
+
+// sinkLists is separate because sinkConfig, which SinkOption exposes, has to stay comparable.
+type sinkLists struct {
+	header     []byte // at the start of each file
+	partitions []partitionColumn
+	faults     []string
 }
 
 func newSinkConfig(dir, suffix string, opts []SinkOption) *sinkConfig {
 	c := &sinkConfig{dir: dir, rollSize: DefaultRollSize, suffix: suffix, maxOpen: defaultOpenPartitions}
+	c.sinkLists = new(sinkLists)
 	for _, o := range opts {
 		o(c)
 	}

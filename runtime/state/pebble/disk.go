@@ -53,8 +53,8 @@ type Disk struct {
 	files *pebble.FileCache
 
 	mu      sync.Mutex
-	opened  int    // stores so far, for their names
-	release func() // of the part of cache that is beyond the current memory
+	opened  int     // stores so far, for their names
+	release *func() // of the part of cache that is beyond the current memory
 }
 
 // prefix begins the names of the directories of workers.
@@ -105,10 +105,10 @@ func (d *Disk) Resize(memory int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.release != nil {
-		d.release()
+		(*d.release)()
 	}
 	// A cache cannot be resized, but a reservation keeps part of it empty.
-	d.release = d.cache.Reserve(int(max(d.cfg.MaxMemory-max(memory, minMemory), 0) / 2))
+	d.release = new(d.cache.Reserve(int(max(d.cfg.MaxMemory-max(memory, minMemory), 0) / 2)))
 }
 
 // lockName is the file that a living worker holds locked. The kernel gives it free, however the worker ends.
