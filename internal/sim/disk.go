@@ -224,7 +224,7 @@ func (d *Disk) lose(ctx context.Context) ([]string, error) {
 }
 
 // check reads every checkpoint and savepoint that is there with all its files: each must be restorable at any time
-// (RELIABILITY.md 5), but one that does not count, as a JobManager that leads no more has written of it what it did not know to be
+// (docs/design/failure-model.md), but one that does not count, as a JobManager that leads no more has written of it what it did not know to be
 // in vain. Those that are kept do count. It returns where they are.
 func (d *Disk) check(ctx context.Context, kept ...string) (locations []string, err error) {
 	d.mu.Lock()

@@ -1,5 +1,5 @@
 // Command chaos runs the audit program on a cluster of real processes while it kills, stops and starves them by a seeded
-// plan, and judges what the program committed (RELIABILITY.md 5). Rounds follow each other until the time is over: each
+// plan, and judges what the program committed (docs/design/failure-model.md). Rounds follow each other until the time is over: each
 // with another parallelism, backend and way of checkpoints.
 //
 //	go run ./test/chaos -seed 7 -seconds 120

@@ -19,7 +19,7 @@ import (
 	"github.com/flink-go/flink-go/graph/snapshot"
 )
 
-// With -keys=4000000 the data is several times the memory: the shape of the state workload of bench/WORKLOADS.md.
+// With -keys=4000000 the data is several times the memory: the shape of the state workload of bench.
 var (
 	benchKeys   = flag.Int("keys", 200_000, "keys of the benchmarks")
 	benchMemory = flag.Int64("memory", 16<<20, "bytes for state in the benchmarks")
