@@ -222,12 +222,9 @@ func TestR06_CrashDuringSubmission(t *testing.T) {
 func TestR07_EndCountsWhenItIsStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := registry.NewMemory()
-		var mu sync.Mutex
-		down := false
+		var down atomic.Bool
 		b := session(t, m, func(_ context.Context, _ string, call func()) error {
-			mu.Lock()
-			defer mu.Unlock()
-			if down {
+			if down.Load() {
 				return errLost
 			}
 			call()
@@ -238,12 +235,7 @@ func TestR07_EndCountsWhenItIsStored(t *testing.T) {
 			t.Fatal(err)
 		}
 		master := b.master(g.ID)
-		set := func(v bool) {
-			mu.Lock()
-			defer mu.Unlock()
-			down = v
-		}
-		set(true)
+		down.Store(true)
 		master.end(core.JobFailed, &scheduler.FailureInfo{Message: "broken"})
 		if r := b.result(g.ID, time.Minute); r.GetDone() {
 			t.Errorf("the result is there before it is stored: %v", r)
@@ -256,7 +248,7 @@ func TestR07_EndCountsWhenItIsStored(t *testing.T) {
 			t.Error("files may be deleted before the end is stored")
 		}
 		b.close()
-		set(false)
+		down.Store(false)
 		b = session(t, m, nil, nil)
 		again := b.master(g.ID)
 		if again.began.Recover == nil {
