@@ -18,6 +18,9 @@ var setups = []setup{
 
 func TestResultsEqualTheModel(t *testing.T) {
 	t.Setenv("FLINKGO_ENV_LOG_LEVEL", "ERROR") // not each planned restart
+	if testing.Short() {
+		*seeds = 6
+	}
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
