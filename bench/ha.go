@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/flink-go/flink-go/test/chaos/ledger"
@@ -242,8 +241,7 @@ func commitTimes(dir string) (samples []sample, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("find committed files: %w", err)
 		}
-		if st, ok := i.Sys().(*syscall.Stat_t); ok {
-			at := time.Unix(st.Ctim.Unix())
+		if at, ok := renamedAt(i); ok {
 			samples = append(samples, sample{at.UnixNano(), at}) // each is one that was never seen before
 		}
 	}

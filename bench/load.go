@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/flink-go/flink-go/api/rest"
 )
 
@@ -326,7 +324,7 @@ func evict(files []string) (size int64, err error) {
 			size += st.Size()
 		}
 		_ = f.Sync() // what is not on the disk cannot be forgotten
-		err = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
+		err = dropFromPageCache(f)
 		_ = f.Close()
 		if err != nil {
 			return 0, fmt.Errorf("evict %s from the page cache: %w", name, err)
