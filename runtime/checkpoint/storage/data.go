@@ -17,7 +17,7 @@ type DataStore interface {
 	// MkdirAll makes a folder that other users can read, if the storage has folders.
 	MkdirAll(ctx context.Context, dir string) error
 	// Publish moves a file to a name in an existing folder and lets other users read it. The file appears there whole,
-	// replacing any other. After an error it may have both names; calling Publish again completes the move.
+	// and its name must be unique. After an error it may have both names; calling Publish again completes the move.
 	Publish(ctx context.Context, from, to string) error
 }
 

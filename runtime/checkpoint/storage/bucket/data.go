@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+	"time"
 
 	"gocloud.dev/blob"
 
@@ -85,11 +86,26 @@ func (*store) MkdirAll(context.Context, string) error { return nil }
 
 // Publish implements storage.DataStore by a copy within the server, which S3 limits to 5 GiB.
 func (s *store) Publish(ctx context.Context, from, to string) error {
-	if err := withRetries(ctx, func() error { return s.bucket.Copy(ctx, s.key(to), s.key(from), nil) }); err != nil {
+	if err := withRetries(ctx, func() error { return s.copyOnce(ctx, from, to) }); err != nil {
 		return err
 	}
 	if err := s.Delete(ctx, from); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
+}
+
+// copyGrace is how long a copy continues after its context has ended.
+const copyGrace = 5 * time.Second
+
+// copyOnce leaves an existing object alone: to a reader, a second copy looks like a replaced file. A canceled copy may
+// still complete on the server, so it waits for the reply, lest the next attempt start another one meanwhile.
+func (s *store) copyOnce(ctx context.Context, from, to string) error {
+	if exists, err := s.bucket.Exists(ctx, s.key(to)); exists || err != nil {
+		return err
+	}
+	copying, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(copyGrace, cancel) })()
+	return s.bucket.Copy(copying, s.key(to), s.key(from), nil)
 }
