@@ -30,6 +30,8 @@ var patches = []patch{
 	{"math/rand/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.bubbleRand"},
 	{"math/rand/v2/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.bubbleRand"},
 	{"os/tempfile.go", "runtime_rand runtime.rand", "runtime_rand runtime.systemRand"},
+	// A mutex changes its order of waiters once one of them has waited for a millisecond of real time.
+	{"runtime/sema.go", "func internal_sync_nanotime() int64 {", "func internal_sync_nanotime() int64 {\nreturn 1"},
 	// The tick count depends on what the process ran before.
 	{"runtime/proc.go", "pp.schedtick%61 == 0", "false"},
 	// Only a goroutine that hangs is preempted, so that the test's timeout still works.
