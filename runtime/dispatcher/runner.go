@@ -15,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/internal/jobmasterapi"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/registry"
 	"github.com/flink-go/flink-go/scheduler"
 )
 
@@ -147,7 +148,19 @@ func (d *Dispatcher) run(r *jobManagerRunner, recovery *jobmasterapi.Recovery) {
 // follow archives the job when it has ended, and lets go of its JobMaster when that has given the slots back.
 func (d *Dispatcher) follow(r *jobManagerRunner) {
 	master := r.master
-	rpc.Await(d.endpoint, master.Wait, func(final *scheduler.ArchivedJob, err error) {
+	wait := func(ctx context.Context) (*scheduler.ArchivedJob, error) {
+		final, err := master.Wait(ctx)
+		if core.KindOf(err) != core.Invalid {
+			return final, err
+		}
+		// A leader that was replaced without noticing misses the checkpoints that its successor has subsumed. It must
+		// not report the job as failed, so an empty command checks the epoch first.
+		if _, fence := d.ledger.commit(ctx, registry.NewCommand(d.ledger.epoch), nil); core.KindOf(fence) == core.Fenced {
+			return nil, fence
+		}
+		return final, err
+	}
+	rpc.Await(d.endpoint, wait, func(final *scheduler.ArchivedJob, err error) {
 		switch {
 		case r.master != master: // another one goes on with the job
 		case r.move != nil && r.move.suspending:
