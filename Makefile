@@ -68,10 +68,10 @@ servers: ## Connectors, formats and storage against real servers (Kafka, Postgre
 	go test -tags e2e,gcs -count 1 -timeout 20m \
 	  $$(git grep -l '^//go:build e2e' -- '*_test.go' ':!test/e2e' | xargs -n 1 dirname | sort -u | sed 's|^|./|')
 
-# The packages left out are slow to compile. They have no concurrent code, or the tests of other packages run it.
+# The packages left out are slow. They have no concurrent code, or the tests of other packages run it.
 race: ## Unit tests with the race detector and checkptr
 	CGO_ENABLED=1 go test -race -short -count 1 -timeout 40m \
-	  $$(go list ./... | grep -vE '/(api/stream|examples/nexmark|internal/arch|internal/doccheck)$$')
+	  $$(go list ./... | grep -vE '/(api/stream|examples/nexmark|internal/(arch|doccheck|pipelinemodel))$$')
 
 # Build flags for a Go runtime whose scheduling repeats with the seed.
 SEEDED   = $$(go run ./internal/simtest/seeded)

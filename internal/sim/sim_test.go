@@ -42,11 +42,16 @@ func TestSeeds(t *testing.T) {
 
 // seedRange returns the seeds that the flags ask for; n is their default number.
 func seedRange(n int) []uint64 {
-	if *oneSeed != 0 {
-		return []uint64{*oneSeed}
-	}
 	if testing.Short() {
 		n /= 5
+	}
+	return fullSeedRange(n)
+}
+
+// fullSeedRange is seedRange without a short form.
+func fullSeedRange(n int) []uint64 {
+	if *oneSeed != 0 {
+		return []uint64{*oneSeed}
 	}
 	all := make([]uint64, cmp.Or(*seeds, n))
 	for i := range all {
@@ -86,7 +91,7 @@ func TestHarshSeeds(t *testing.T) {
 // repeated: no task is restarted.
 func TestTakeOverRestartsNothing(t *testing.T) {
 	plan := Plan{TaskManagers: 3, Slots: 2, Jobs: 1, Repeat: 15, Failover: 300, Steady: true}
-	all, failovers := seedRange(100), 0
+	all, failovers := fullSeedRange(100), 0 // the first 20 have no change of leader
 	for _, seed := range all {
 		failovers += runSeed(t, seed, plan).Failovers
 	}
