@@ -48,6 +48,9 @@ func (p Peer) RESTAddress() string { return net.JoinHostPort(p.Host, strconv.Ito
 // HighlyAvailable tells whether the cluster has JobManagers that stand in for each other.
 func (c *Config) HighlyAvailable() bool { return HighAvailabilityType.Get(c) == "raft" }
 
+// RecoversFromStorage tells whether the cluster has one JobManager, whose registry is in high-availability.storageDir.
+func (c *Config) RecoversFromStorage() bool { return HighAvailabilityType.Get(c) == "storage" }
+
 // Peers are the JobManagers that are configured, with all their ports; none without high availability.
 func (c *Config) Peers() []Peer {
 	if !c.HighlyAvailable() {
@@ -102,11 +105,12 @@ func (c *Config) availabilityFaults() []Fault {
 			faults = append(faults, Fault{v, RaftPeers.Key + " beside it, the list of JobManagers: " + peersExample})
 		}
 	}
-	if c.HighlyAvailable() && ResourceManagerDriver.Get(c) == "process" {
-		faults = append(faults, Fault{c.show(ResourceManagerDriver), "standalone with several JobManagers: the TaskManagers that one of them starts end with it"})
-	}
-	if dir := HighAvailabilityStorageDir.Get(c); dir != "" && !strings.HasPrefix(dir, "/") && !strings.HasPrefix(dir, "file:/") {
-		faults = append(faults, Fault{c.show(HighAvailabilityStorageDir), "the absolute path of a folder that all JobManagers have mounted; without one they keep copies, and checkpoints have execution.checkpointing.dir"})
+	switch dir := HighAvailabilityStorageDir.Get(c); {
+	case dir == "" && c.RecoversFromStorage():
+		faults = append(faults, Fault{c.show(HighAvailabilityType), HighAvailabilityStorageDir.Key + " to be set too"})
+	case dir != "" && !strings.HasPrefix(dir, "/") && !IsURL(dir):
+		faults = append(faults, Fault{c.show(HighAvailabilityStorageDir),
+			"a URL, or the absolute path of a folder that all JobManagers have mounted"})
 	}
 	return faults
 }
@@ -115,9 +119,9 @@ func (c *Config) availabilityFaults() []Fault {
 const peersExample = "jm1@host1;jm2@host2;jm3@host3"
 
 func availabilityType() Type[string] {
-	t := enum("NONE", "raft")
+	t := enum("NONE", "raft", "storage")
 	strict := t.Parse
-	t.Want = "one of NONE, raft: JobManagers agree among themselves, without ZooKeeper or Kubernetes"
+	t.Want = "one of NONE, raft, storage: JobManagers recover without ZooKeeper or Kubernetes"
 	t.Parse = func(s string) (string, error) {
 		if strings.EqualFold(s, "standalone") { // Flink's older word
 			s = "NONE"

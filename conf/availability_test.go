@@ -49,7 +49,8 @@ func TestAvailabilityFaults(t *testing.T) {
 		"high-availability.raft.peers=a@h:1/x":                     "jm1@host1",
 		"high-availability.raft.peers=a/b@h":                       "jm1@host1",
 		"high-availability.takeover-timeout=0":                     "at least 1 ms",
-		"high-availability.storageDir=s3://bucket/ha":              "a folder that all JobManagers have mounted",
+		"high-availability.storageDir=relative/path/":              "a folder that all JobManagers have mounted",
+		"high-availability.type=storage":                           "high-availability.storageDir to be set too",
 		"recovery.mode=kubernetes":                                 "without ZooKeeper or Kubernetes",
 		"high-availability.raft.peers=jm1@a:1/2/70000;jm2@b:1/2/3": "jm1@host1",
 	} {
@@ -57,8 +58,8 @@ func TestAvailabilityFaults(t *testing.T) {
 			t.Errorf("%s: error %v, want it to say %q", text, err, want)
 		}
 	}
-	if _, err := Load("", nil, []string{"high-availability.type=raft", "high-availability.raft.peers=a@h", "resourcemanager.driver=process"}); err == nil || !strings.Contains(err.Error(), "standalone") {
-		t.Errorf("JobManagers that start TaskManagers of their own: %v", err)
+	if c := load(t, "", nil, "high-availability.type=storage", "high-availability.storageDir=s3://b/ha"); !c.RecoversFromStorage() {
+		t.Error("a JobManager with its registry in a bucket does not recover from it")
 	}
 	if c := load(t, "", nil, "high-availability.type=standalone"); c.HighlyAvailable() {
 		t.Error("Flink's older word for none")

@@ -27,7 +27,6 @@ warn   duration jobmanager.adaptive-scheduler.submission.resource-stabilization-
 warn   duration jobmanager.adaptive-scheduler.executing.resource-stabilization-timeout
 warn   duration jobmanager.adaptive-scheduler.executing.cooldown-after-rescaling jobmanager.adaptive-scheduler.scaling-interval.min
 warn   int      jobmanager.adaptive-scheduler.rescale-trigger.max-checkpoint-failures
-silent memory   jobmanager.memory.process.size
 silent memory   jobmanager.memory.flink.size
 silent memory   jobmanager.memory.heap.size
 silent text     jobmanager.failure-enrichers
@@ -66,7 +65,6 @@ warn   text     pipeline.vertex-description-mode
 warn   bool     pipeline.vertex-name-include-index-prefix
 silent text     pipeline.closure-cleaner-level
 silent bool     pipeline.generic-types
-warn   bool     execution.shutdown-on-application-finish
 warn   bool     execution.submit-failed-job-on-application-error
 warn   bool     execution.checkpointing.create-subdir state.checkpoints.create-subdir
 warn   bool     execution.checkpointing.unaligned.forced
@@ -116,7 +114,6 @@ warn   text     metrics.scope.task
 warn   text     metrics.scope.operator
 warn   bool     metrics.system-resource
 warn   text     metrics.job.status.enable
-warn   text     metrics.internal.query-service.port
 warn   text     security.ssl.internal.keystore-password
 warn   text     security.ssl.internal.key-password
 warn   text     security.ssl.internal.truststore-password
@@ -138,24 +135,8 @@ warn   bool     historyserver.archive.clean-expired-jobs
 warn   int      historyserver.archive.retained-jobs
 warn   text     historyserver.log.jobmanager.url-pattern
 warn   text     historyserver.log.taskmanager.url-pattern
-warn   text     kubernetes.cluster-id
-warn   text     kubernetes.namespace
-warn   text     kubernetes.container.image.ref kubernetes.container.image
-warn   text     kubernetes.container.image.pull-policy
-warn   text     kubernetes.service-account
 warn   int      kubernetes.jobmanager.replicas
-warn   float    kubernetes.jobmanager.cpu.amount kubernetes.jobmanager.cpu
-warn   float    kubernetes.taskmanager.cpu.amount kubernetes.taskmanager.cpu
-warn   map      kubernetes.jobmanager.labels
-warn   map      kubernetes.jobmanager.annotations
 warn   text     kubernetes.jobmanager.entrypoint.args
-warn   text     kubernetes.rest-service.exposed.type
-warn   map      kubernetes.rest-service.annotations
-warn   text     kubernetes.pod-template-file.default kubernetes.pod-template-file
-warn   text     kubernetes.config.file
-warn   text     kubernetes.context
-warn   text     kubernetes.env.secretKeyRef
-warn   map      kubernetes.secrets
 warn   text     kubernetes.flink.conf.dir
 warn   text     kubernetes.flink.log.dir
 silent bool     kubernetes.hostnetwork.enabled

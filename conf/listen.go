@@ -83,7 +83,8 @@ func (c *Config) BadWorkingDir(err error) error {
 func (c *Config) Anchored() (map[string]string, error) {
 	anchored := map[string]string{}
 	for _, o := range []Option[string]{EnvLogDir, EnvHadoopConfDir, ProcessWorkingDir, RaftDir, BlobStorageDirectory, WebUploadDir, WebTmpDir, WebLogPath, TaskManagerLogPath,
-		RestAuthTokenFile, SSLInternalKeystore, SSLInternalTruststore, SSLRestKeystore, SSLRestTruststore} {
+		RestAuthTokenFile, SSLInternalKeystore, SSLInternalTruststore, SSLRestKeystore, SSLRestTruststore,
+		KerberosKeytab, KerberosConfPath} {
 		text, set := o.Lookup(c)
 		if !set || text == "" || filepath.IsAbs(text) {
 			continue

@@ -15,11 +15,18 @@ var (
 	JobManagerBindHost                  = Option[string]{Key: "jobmanager.bind-host", Type: text(), Default: "localhost", Doc: "Interface to listen on"}
 	JobManagerResourceID                = Option[string]{Key: "jobmanager.resource-id", Type: text(), Optional: true, Doc: "Fixed ID of this JobManager"}
 	JobManagerExecutionFailoverStrategy = Option[string]{Key: "jobmanager.execution.failover-strategy", Type: enum("region", "full"), Default: "region", Doc: "Tasks that restart after a failure"}
+	JobManagerMemoryProcessSize         = Option[MemorySize]{Key: "jobmanager.memory.process.size", Type: memory(0), Default: 512 << 20, Doc: "Size of its container"}
+	JobManagerProbePort                 = Option[int]{Key: "jobmanager.probe.port", Type: port(), Optional: true, Doc: "Port of /livez and /readyz"}
+	ContainerizedMasterEnv              = Option[map[string]string]{Key: "containerized.master.env", Type: dict(), Optional: true, Doc: "Environment of its container"}
 
 	// TaskManager.
 	TaskManagerHost                = Option[string]{Key: "taskmanager.host", Type: text(), Optional: true, Doc: "Advertised address. Unset: the bound one or, with 0.0.0.0, the one that reaches the JobManagers"}
 	TaskManagerBindHost            = Option[string]{Key: "taskmanager.bind-host", Type: text(), Default: "localhost", Doc: "Interface to listen on"}
 	TaskManagerRPCPort             = Option[Ports]{Key: "taskmanager.rpc.port", Type: ports(), Default: Ports{{0, 0}}, Doc: "RPC port or range"}
+	TaskManagerRPCBindPort         = Option[int]{Key: "taskmanager.rpc.bind-port", Type: port(), Optional: true, Doc: "RPC port bound behind NAT"}
+	TaskManagerProbePort           = Option[int]{Key: "taskmanager.probe.port", Type: port(), Optional: true, Doc: "Port of /livez and /readyz"}
+	TaskManagerForwardOutput       = Option[bool]{Key: "taskmanager.forward-output", Type: boolean(), Doc: "Copy what jobs print to its own output"}
+	TaskManagerHandOffTimeout      = Option[time.Duration]{Key: "taskmanager.handoff-timeout", Type: duration(0), Default: 15 * time.Second, Doc: "Wait for a checkpoint after SIGTERM"}
 	TaskManagerDataPort            = Option[int]{Key: "taskmanager.data.port", Type: port(), Doc: "Data exchange port; a fixed one serves one job"}
 	TaskManagerDataBindPort        = Option[Ports]{Key: "taskmanager.data.bind-port", Type: ports(), Optional: true, Doc: "Range of data ports, one per job"}
 	TaskManagerResourceID          = Option[string]{Key: "taskmanager.resource-id", Type: text(), Optional: true, Doc: "Fixed ID of this TaskManager"}
@@ -52,7 +59,7 @@ var (
 	ResourceManagerTaskManagerTimeout             = Option[time.Duration]{Key: "resourcemanager.taskmanager-timeout", Type: duration(0), Default: 30 * time.Second, Doc: "Time before an idle TaskManager is released", Older: []string{"slotmanager.taskmanager-timeout"}}
 	ResourceManagerTaskManagerRegistrationTimeout = Option[time.Duration]{Key: "resourcemanager.taskmanager-registration.timeout", Type: duration(0), Default: 5 * time.Minute, Doc: "Time for a started TaskManager to register", Else: []string{"taskmanager.registration.timeout"}}
 	ResourceManagerStandaloneStartUpTime          = Option[time.Duration]{Key: "resourcemanager.standalone.start-up-time", Type: duration(0), Optional: true, Doc: "Grace period before slot requests fail"}
-	ResourceManagerDriver                         = Option[string]{Key: "resourcemanager.driver", Type: enum("standalone", "process"), Default: "standalone", Doc: "process starts local TaskManagers on demand"}
+	ResourceManagerDriver                         = Option[string]{Key: "resourcemanager.driver", Type: enum("standalone", "process", "kubernetes", "yarn"), Default: "standalone", Doc: "Where TaskManagers are started on demand"}
 
 	// Execution.
 	ParallelismDefault              = Option[int]{Key: "parallelism.default", Type: integer(1, 32768), Default: 1, Doc: "Parallelism of operators that set none"}
@@ -63,11 +70,18 @@ var (
 	PipelineAutoWatermarkInterval   = Option[time.Duration]{Key: "pipeline.auto-watermark-interval", Type: duration(0), Optional: true, Doc: "Time between watermarks (Flink: 200 ms); 0: punctuated only. Unset: when caught up, else every 5 ms"}
 	PipelineGlobalJobParameters     = Option[map[string]string]{Key: "pipeline.global-job-parameters", Type: dict(), Optional: true, Doc: "User-defined job parameters"}
 	ExecutionRuntimeMode            = Option[string]{Key: "execution.runtime-mode", Type: enum("STREAMING", "BATCH"), Default: "STREAMING", Doc: "BATCH emits final aggregates only"}
-	ExecutionTarget                 = Option[string]{Key: "execution.target", Type: enum("remote", "local", "per-job"), Optional: true, Doc: "Deployment mode of flink-go run"}
+	ExecutionTarget                 = Option[string]{Key: "execution.target", Type: enum("remote", "local", "per-job", "kubernetes-session", "kubernetes-per-job", "yarn-session", "yarn-per-job"), Optional: true, Doc: "Default of -t"}
 	ExecutionShutdownOnAttachedExit = Option[bool]{Key: "execution.shutdown-on-attached-exit", Type: boolean(), Doc: "Cancel the job when its attached client exits"}
 	ExecutionRescaleTimeout         = Option[time.Duration]{Key: "execution.rescale.timeout", Type: duration(time.Second), Default: 5 * time.Minute, Doc: "Time for rescaled tasks to restore and start before the job rolls back"}
 	ClientHeartbeatInterval         = Option[time.Duration]{Key: "client.heartbeat.interval", Type: duration(time.Millisecond), Default: 30 * time.Second, Doc: "Heartbeat period of such a client"}
 	ClientHeartbeatTimeout          = Option[time.Duration]{Key: "client.heartbeat.timeout", Type: duration(time.Millisecond), Default: 3 * time.Minute, Doc: "Time without heartbeats before its job is canceled"}
+
+	// Application mode and launches.
+	ApplicationProgram                   = Option[string]{Key: "application.program", Type: text(), Optional: true, Doc: "Path or URL of a job binary that the JobManager submits once"}
+	ApplicationArgs                      = Option[[]string]{Key: "application.args", Type: listOf(";"), Optional: true, Doc: "Its arguments"}
+	ApplicationEnv                       = Option[[]string]{Key: "application.env", Type: list(), Optional: true, Doc: "Variables forwarded to its workers"}
+	ExecutionShutdownOnApplicationFinish = Option[bool]{Key: "execution.shutdown-on-application-finish", Type: boolean(), Doc: "End an application or per-job cluster with its job"}
+	ClusterLaunchTimeout                 = Option[time.Duration]{Key: "cluster.launch-timeout", Type: duration(time.Second), Default: 5 * time.Minute, Doc: "Time for a launched JobManager to start, and to receive its job"}
 
 	// Restart strategies.
 	RestartStrategyType                                       = Option[string]{Key: "restart-strategy.type", Type: restartType(), Default: "exponential-delay", Doc: "Restart strategy. If unset, a job without checkpoints fails at an error in user code or data", Older: []string{"restart-strategy"}}
@@ -117,6 +131,9 @@ var (
 	S3PathStyleAccess = Option[bool]{Key: "s3.path.style.access", Type: boolean(), Doc: "Put the bucket in the path", Older: []string{"s3.path-style-access", "fs.s3a.path.style.access", "presto.s3.path-style-access"}}
 	S3AccessKey       = Option[string]{Key: "s3.access-key", Type: text(), Optional: true, Doc: "Unset: the default AWS credential chain", Older: []string{"s3.access.key", "fs.s3a.access.key", "presto.s3.access-key"}}
 	S3SecretKey       = Option[string]{Key: "s3.secret-key", Type: text(), Optional: true, Doc: "Its secret", Older: []string{"s3.secret.key", "fs.s3a.secret.key", "presto.s3.secret-key"}}
+	KerberosKeytab    = Option[string]{Key: "security.kerberos.login.keytab", Type: text(), Optional: true, Doc: "Unset: the ticket cache"}
+	KerberosPrincipal = Option[string]{Key: "security.kerberos.login.principal", Type: text(), Optional: true, Doc: "Principal in the keytab"}
+	KerberosConfPath  = Option[string]{Key: "security.kerberos.krb5-conf.path", Type: text(), Optional: true, Doc: "Unset: KRB5_CONFIG or /etc/krb5.conf"}
 	EnvHadoopConfDir  = Option[string]{Key: "env.hadoop.conf.dir", Type: text(), Optional: true, Doc: "Hadoop configuration. Unset: HADOOP_CONF_DIR", Older: []string{"fs.hdfs.hadoopconf"}}
 
 	// State.
@@ -146,6 +163,7 @@ var (
 	// Metrics and traces, see MetricReporters.
 	MetricsReporters             = Option[[]string]{Key: "metrics.reporters", Type: list(), Optional: true, Doc: "Reporters to start. Unset: all configured"}
 	MetricsReporter              = Option[map[string]string]{Key: "metrics.reporter", Type: dict(), Optional: true, Doc: "Settings per reporter; see docs/metrics.md"}
+	MetricsQueryServicePort      = Option[Ports]{Key: "metrics.internal.query-service.port", Type: ports(), Default: Ports{{0, 0}}, Doc: "Port or range of the metrics RPC"}
 	MetricsLatencyInterval       = Option[time.Duration]{Key: "metrics.latency.interval", Type: duration(0), Doc: "Time between latency markers; 0: none"}
 	MetricsLatencyGranularity    = Option[string]{Key: "metrics.latency.granularity", Type: enum("single", "operator", "subtask"), Default: "operator", Doc: "How finely latency metrics distinguish sources"}
 	MetricsLatencyHistorySize    = Option[int]{Key: "metrics.latency.history-size", Type: integer(1, 100_000), Default: 128, Doc: "Markers per latency histogram"}
@@ -181,9 +199,9 @@ var (
 	ClusterServicesShutdownTimeout = Option[time.Duration]{Key: "cluster.services.shutdown-timeout", Type: duration(0), Default: 30 * time.Second, Doc: "Graceful shutdown timeout"}
 
 	// High availability.
-	HighAvailabilityType            = Option[string]{Key: "high-availability.type", Type: availabilityType(), Default: "NONE", Doc: "One JobManager, or several with embedded Raft", Older: []string{"recovery.mode", "high-availability"}}
+	HighAvailabilityType            = Option[string]{Key: "high-availability.type", Type: availabilityType(), Default: "NONE", Doc: "raft: several JobManagers; storage: one that recovers from the storage directory", Older: []string{"recovery.mode", "high-availability"}}
 	HighAvailabilityClusterID       = Option[string]{Key: "high-availability.cluster-id", Type: text(), Default: "/default", Doc: "Cluster name; JobManagers of other clusters are rejected", Older: []string{"high-availability.zookeeper.path.namespace", "recovery.zookeeper.path.namespace"}}
-	HighAvailabilityStorageDir      = Option[string]{Key: "high-availability.storageDir", Type: text(), Optional: true, Doc: "Shared directory for job binaries. Unset: replicated to a quorum", Older: []string{"high-availability.zookeeper.storageDir", "recovery.zookeeper.storageDir"}}
+	HighAvailabilityStorageDir      = Option[string]{Key: "high-availability.storageDir", Type: text(), Optional: true, Doc: "Shared path or URL for job binaries. Unset: replicated to a quorum", Older: []string{"high-availability.zookeeper.storageDir", "recovery.zookeeper.storageDir"}}
 	HighAvailabilityTakeOverTimeout = Option[time.Duration]{Key: "high-availability.takeover-timeout", Type: duration(time.Millisecond), Default: 10 * time.Second, Doc: "Time a new leader waits for tasks before restarting them"}
 	HighAvailabilityOrphanTimeout   = Option[time.Duration]{Key: "high-availability.orphan-timeout", Type: duration(0), Default: 10 * time.Minute, Doc: "Time tasks keep running without a leader"}
 	RaftPeers                       = Option[[]Peer]{Key: "high-availability.raft.peers", Type: peers(), Optional: true, Doc: "Initial JobManagers, in the same order everywhere: id@host or id@host:rpc/raft/rest"}
@@ -230,6 +248,7 @@ var (
 	SSLRestAuthentication = Option[bool]{Key: "security.ssl.rest.authentication-enabled", Type: boolean(), Doc: "Require client certificates there"}
 	SSLRestKeystore       = Option[string]{Key: "security.ssl.rest.keystore", Type: text(), Optional: true, Doc: "PEM certificate and key of the server or client, or their directory", Else: []string{"security.ssl.internal.keystore"}}
 	SSLRestTruststore     = Option[string]{Key: "security.ssl.rest.truststore", Type: text(), Optional: true, Doc: "PEM CA certificates, or their directory. Unset: the keystore's and the system's", Else: []string{"security.ssl.internal.truststore"}}
+	SSLAuthority          = Option[string]{Key: "security.ssl.authority", Type: text(), Optional: true, Doc: "PEM CA with its key, for launched clusters. Unset: a new one"}
 	SecurityInsecure      = Option[bool]{Key: "security.insecure", Type: boolean(), Doc: "Allow non-loopback listeners without TLS and authentication"}
 	SecurityStorageRoots  = Option[[]string]{Key: "security.storage-roots", Type: list(), Optional: true, Doc: "Paths or URLs under which clients may access savepoints. Unset: any"}
 )
@@ -239,9 +258,10 @@ func sections() []section {
 	return []section{
 		{"JobManager", []definition{
 			JobManagerRPCAddress, JobManagerRPCPort, JobManagerRPCBindPort, JobManagerBindHost, JobManagerResourceID,
-			JobManagerExecutionFailoverStrategy}},
+			JobManagerExecutionFailoverStrategy, JobManagerMemoryProcessSize, JobManagerProbePort, ContainerizedMasterEnv}},
 		{"TaskManager", []definition{
-			TaskManagerHost, TaskManagerBindHost, TaskManagerRPCPort, TaskManagerDataPort, TaskManagerDataBindPort,
+			TaskManagerHost, TaskManagerBindHost, TaskManagerRPCPort, TaskManagerRPCBindPort,
+			TaskManagerDataPort, TaskManagerDataBindPort, TaskManagerProbePort, TaskManagerForwardOutput, TaskManagerHandOffTimeout,
 			TaskManagerResourceID, TaskManagerNumberOfTaskSlots, TaskManagerRegistrationTimeout, TaskManagerSlotTimeout,
 			TaskManagerLogPath, TaskCancellationTimeout, IOTmpDirs, ProcessWorkingDir,
 			WorkerEnv, ContainerizedTaskManagerEnv, WorkerSandbox,
@@ -262,6 +282,11 @@ func sections() []section {
 			PipelineOperatorChainingEnabled, PipelineAutoWatermarkInterval, PipelineGlobalJobParameters, ExecutionRuntimeMode, ExecutionTarget,
 			ExecutionShutdownOnAttachedExit, ExecutionRescaleTimeout, ClientHeartbeatInterval, ClientHeartbeatTimeout,
 		}},
+		{"Application mode and launches", []definition{
+			ApplicationProgram, ApplicationArgs, ApplicationEnv, ExecutionShutdownOnApplicationFinish, ClusterLaunchTimeout,
+		}},
+		kubernetesSection(),
+		yarnSection(),
 		{"Restart strategies", []definition{
 			RestartStrategyType, RestartStrategyFixedDelayAttempts, RestartStrategyFixedDelayDelay,
 			RestartStrategyFailureRateMaxFailuresPerInterval, RestartStrategyFailureRateFailureRateInterval,
@@ -281,6 +306,7 @@ func sections() []section {
 		}},
 		{"Remote storage", []definition{
 			S3Endpoint, S3Region, S3PathStyleAccess, S3AccessKey, S3SecretKey, EnvHadoopConfDir,
+			KerberosKeytab, KerberosPrincipal, KerberosConfPath,
 		}},
 		{"State", []definition{
 			StateBackendType, StateBackendPebbleLocalDir,
@@ -307,7 +333,7 @@ func sections() []section {
 			RaftPeers, RaftID, RaftJoin, RaftDir, RaftPort, RaftBindHost, RaftBindPort,
 		}},
 		{"Metrics and reporters", []definition{
-			MetricsReporters, MetricsReporter, MetricsFetcherUpdateInterval, MetricsLatencyInterval, MetricsLatencyGranularity, MetricsLatencyHistorySize, TracesReporters, TracesReporter,
+			MetricsReporters, MetricsReporter, MetricsQueryServicePort, MetricsFetcherUpdateInterval, MetricsLatencyInterval, MetricsLatencyGranularity, MetricsLatencyHistorySize, TracesReporters, TracesReporter,
 		}},
 		{"Logs and PID files", []definition{
 			EnvLogDir, EnvLogLevel, EnvLogMax, EnvPidDir,
@@ -320,7 +346,7 @@ func sections() []section {
 		}},
 		{"TLS and security", []definition{
 			SSLInternalEnabled, SSLInternalKeystore, SSLInternalTruststore, SSLRestEnabled, SSLRestAuthentication, SSLRestKeystore, SSLRestTruststore,
-			SecurityInsecure, SecurityStorageRoots,
+			SSLAuthority, SecurityInsecure, SecurityStorageRoots,
 		}},
 	}
 }

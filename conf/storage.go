@@ -22,6 +22,7 @@ func storageVariables() []string {
 		AWS_USE_FIPS_ENDPOINT AWS_USE_DUALSTACK_ENDPOINT AWS_MAX_ATTEMPTS AWS_RETRY_MODE
 		GOOGLE_APPLICATION_CREDENTIALS GCE_METADATA_HOST STORAGE_EMULATOR_HOST
 		HADOOP_CONF_DIR HADOOP_HOME HADOOP_USER_NAME USER
+		HADOOP_KERBEROS_PRINCIPAL KRB5_CONFIG KRB5_CLIENT_KTNAME KRB5CCNAME
 		HTTP_PROXY HTTPS_PROXY NO_PROXY http_proxy https_proxy no_proxy`)
 }
 
@@ -32,6 +33,8 @@ func (c *Config) storageEnvironment() map[string]string {
 	for name, o := range map[string]Option[string]{
 		"AWS_ENDPOINT_URL_S3": S3Endpoint, "AWS_REGION": S3Region, "AWS_ACCESS_KEY_ID": S3AccessKey,
 		"AWS_SECRET_ACCESS_KEY": S3SecretKey, "HADOOP_CONF_DIR": EnvHadoopConfDir,
+		"KRB5_CLIENT_KTNAME": KerberosKeytab, "HADOOP_KERBEROS_PRINCIPAL": KerberosPrincipal,
+		"KRB5_CONFIG": KerberosConfPath,
 	} {
 		if v, set := o.Lookup(c); set {
 			env[name] = v

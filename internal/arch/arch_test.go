@@ -124,7 +124,8 @@ var layers = map[string][]string{
 	"cmd/": {"core", "conf", "graph", "graph/compat", "internal/certs", "api/rest", "runtime/cluster", "runtime/checkpoint", "runtime/checkpoint/storage/all",
 		"runtime/registry", "runtime/registry/node", "cmd/internal/members", "cmd/internal/tracing", "runtime/metrics/jobs", "runtime/metrics/traces",
 		"internal/joblog", "internal/stateview", "runtime/checkpoint/storage",
-		"cmd/internal/envscan", "internal/resume"},
+		"cmd/internal/envscan", "internal/resume",
+		"cmd/internal/engines", "cmd/internal/daemon", "internal/deploy", "internal/kubernetes", "internal/yarn"},
 	"examples/files": {"api/stream", "api/job", "connectors/file", "runtime/checkpoint/storage/s3"},
 	"examples/":      {"api/stream", "api/stream/state", "api/stream/window", "api/job", "connectors/", "examples/internal/result"},
 	"internal/":      {"core"},
@@ -148,6 +149,9 @@ var layers = map[string][]string{
 		"internal/accumulators"},
 
 	"internal/sharedregistry": {"core", "conf", "api/rest", "graph/operator", "internal/certs"},
+
+	// Clusters on Kubernetes and YARN. Only the commands link these.
+	"internal/deploy": {"core", "conf", "internal/certs", "runtime/driver"},
 
 	"internal/captures":  {"graph"},
 	"internal/keygroups": {"core", "graph", "graph/snapshot", "rpc/proto"},

@@ -34,9 +34,13 @@ func (i Identity) uri() *url.URL {
 // errNoIdentity says what is wrong with a certificate for something else.
 var errNoIdentity = errors.New("it names no process of a cluster: want a URI like spiffe://flink-go/jobmanager/jm1 or spiffe://flink-go/taskmanager/tm1 among its alternative names")
 
-// IdentityOf reads the identity in a certificate.
+// IdentityOf reads the identity in a certificate. Issuers that cannot write URIs, such as Helm, put it in the common name.
 func IdentityOf(c *x509.Certificate) (Identity, error) {
-	for _, u := range c.URIs {
+	uris := c.URIs
+	if u, err := url.Parse(c.Subject.CommonName); err == nil && len(uris) == 0 {
+		uris = []*url.URL{u}
+	}
+	for _, u := range uris {
 		parts := strings.Split(u.Path, "/")
 		if u.Scheme != "spiffe" || len(parts) < 3 {
 			continue
