@@ -119,7 +119,8 @@ func OnMissing(m Missing) Option {
 	return option("OnMissing", forSource, func(o *options) { o.missing = m })
 }
 
-// WaitFor makes the publisher wait before its first record until so many subscribers have come. Sink.
+// WaitFor makes the publisher wait before its first record until so many subscribers have connected. One that has
+// disconnected since still counts, unless it reads AtMostOnce. Sink.
 func WaitFor(subscribers int) Option {
 	return option("WaitFor", forSink, func(o *options) { o.waitFor = subscribers })
 }

@@ -128,13 +128,25 @@ func (s *NettyServer) subscribe(h *NettyServerHandler) (welcome, error) {
 	s.served = true
 	h.sub = x
 	s.handlers = append(slices.Clone(s.handlers), h)
-	if s.waitFor > 0 && len(s.subscribers) >= s.waitFor && !slices.ContainsFunc(slices.Collect(maps.Values(s.subscribers)), func(x *subscriber) bool { return len(x.connected) < x.Parallelism }) {
+	s.startIfSubscribed()
+	return out, nil
+}
+
+// startIfSubscribed ends the wait for the first subscribers once enough have arrived. One that has disconnected since
+// counts, because its records are buffered. The lock is held.
+func (s *NettyServer) startIfSubscribed() {
+	arrived := 0
+	for _, x := range s.subscribers {
+		if len(x.connected) >= x.Parallelism || len(x.connected) == 0 && x.Delivery.keeps() {
+			arrived++
+		}
+	}
+	if s.waitFor > 0 && arrived >= s.waitFor {
 		s.waitFor = 0
 		s.cfg.log.Info("the awaited subscribers have connected", "topic", s.cfg.topic)
 		s.signalAll()
 		s.measure()
 	}
-	return out, nil
 }
 
 // position is where a subtask of a subscriber goes on in a journal, and what it has to do without. The lock is held.
@@ -252,6 +264,7 @@ func (s *NettyServer) leave(h *NettyServerHandler) {
 		default:
 			s.forget(x) // nothing is kept for it
 		}
+		s.startIfSubscribed()
 	}
 	s.trim()
 }
