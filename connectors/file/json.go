@@ -33,10 +33,11 @@ func JSON[T any](path string, opts ...Option) stream.Source[T] {
 
 type jsonFormat struct {
 	*text
-	ctx    *stream.RuntimeContext
-	record reflect.Type
-	times  *timetext.Parser
-	values *valueScanner // nil: one record per line
+	ctx     *stream.RuntimeContext
+	record  reflect.Type
+	decoder json.Decoder
+	times   *timetext.Parser
+	values  *valueScanner // nil: one record per line
 
 	// A struct that fits nothing in the file decodes without an error.
 	fits  bool // a record of this part has set a field
@@ -48,7 +49,11 @@ func (f *jsonFormat) begin(t *text, at position) error {
 	f.fits = dereference(f.record).Kind() != reflect.Struct
 	layout := layoutOf(rawmem.String(t.head), t.lineEnd, f.record)
 	if layout == oneValuePerLine {
-		return t.scanPart(at.Offset)
+		if err := t.scanPart(at.Offset); err != nil {
+			return err
+		}
+		t.scan.ReuseBuffer() // decoding copies the line
+		return nil
 	}
 	if t.whole = true; t.From > 0 {
 		return errOtherPart
@@ -75,7 +80,7 @@ func (f *jsonFormat) next(v any) error {
 	if !utf8.ValidString(value) {
 		return &recordError{offset, value, errNotUTF8}
 	}
-	if err = json.Decode(rawmem.Bytes(value), v); err != nil {
+	if err = f.decoder.Decode(rawmem.Bytes(value), v); err != nil {
 		err = f.decodeWithTimes(value, v, err)
 	}
 	if err == nil && !f.fits {
@@ -142,7 +147,7 @@ func (f *jsonFormat) decodeWithTimes(value string, v any, refusal error) error {
 	if err != nil {
 		return err
 	}
-	return json.Decode(standard, v)
+	return f.decoder.Decode(standard, v)
 }
 
 // standardizeTimes rewrites the strings that are decoded into a time.Time. What does not fit t stays as it is, for the

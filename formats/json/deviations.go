@@ -31,6 +31,19 @@ func deviationsOf(t reflect.Type) *deviations {
 	return d
 }
 
+// lastDeviations saves the lookup for a series of records of one type.
+type lastDeviations struct {
+	typ   reflect.Type
+	found *deviations
+}
+
+func (l *lastDeviations) of(v any) *deviations {
+	if t := reflect.TypeOf(v); l.found == nil || t != l.typ {
+		l.typ, l.found = t, deviationsOf(t)
+	}
+	return l.found
+}
+
 func (d *deviations) collect(t reflect.Type, seen map[reflect.Type]bool) {
 	if seen[t] {
 		return

@@ -12,7 +12,8 @@ func Format[T any]() formats.Format[T] { return format[T]{} }
 type format[T any] struct{}
 
 func (format[T]) NewDecoder(context.Context, formats.Target) (formats.Decoder[T], error) {
-	return func(data []byte, v *T) error { return Decode(data, v) }, nil
+	d := new(Decoder)
+	return func(data []byte, v *T) error { return d.Decode(data, v) }, nil
 }
 
 func (format[T]) NewEncoder(context.Context, formats.Target) (formats.Encoder[T], error) {

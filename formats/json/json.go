@@ -12,8 +12,14 @@ var stringsReferToInput = []fast.DecodeOptionFunc{fast.DecodeNoCopyString()}
 
 // Decode replaces the record that v points to with the JSON value in data. The record shares no memory with data or
 // with its previous value. Errors are those of encoding/json.
-func Decode(data []byte, v any) error {
-	if !deviationsOf(reflect.TypeOf(v)).mayAffect(data) {
+func Decode(data []byte, v any) error { return new(Decoder).Decode(data, v) }
+
+// Decoder decodes many records of one type faster than Decode. Its zero value is ready, and it belongs to one goroutine.
+type Decoder struct{ deviations lastDeviations }
+
+// Decode is like the function Decode.
+func (d *Decoder) Decode(data []byte, v any) error {
+	if !d.deviations.of(v).mayAffect(data) {
 		reset(v)
 		// One copy of the input serves all strings of the record.
 		if fast.UnmarshalWithOption(bytes.Clone(data), v, stringsReferToInput...) == nil {
@@ -33,9 +39,10 @@ func reset(v any) {
 
 // Encoder appends records to a buffer.
 type Encoder struct {
-	out      appender
-	fast     *fast.Encoder
-	standard *json.Encoder
+	out        appender
+	fast       *fast.Encoder
+	standard   *json.Encoder
+	deviations lastDeviations
 }
 
 // NewEncoder returns an Encoder.
@@ -50,7 +57,7 @@ func NewEncoder() *Encoder {
 // Append appends v to dst as JSON without line breaks. On an error, which is that of encoding/json, dst is unchanged.
 func (e *Encoder) Append(dst []byte, v any) ([]byte, error) {
 	e.out = dst
-	if deviationsOf(reflect.TypeOf(v)).unusualTag || e.fast.Encode(v) != nil {
+	if e.deviations.of(v).unusualTag || e.fast.Encode(v) != nil {
 		e.out = dst
 		if err := e.standard.Encode(v); err != nil {
 			return dst, err

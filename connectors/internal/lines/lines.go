@@ -25,12 +25,13 @@ type TooLongError struct{ Limit int }
 func (e *TooLongError) Error() string { return fmt.Sprintf("line is longer than %d bytes", e.Limit) }
 
 // Scanner returns the lines of a reader. Lines are substrings of chunks that are never written again once a line was
-// returned from them, so they stay valid; one that is kept holds its chunk in memory.
+// returned from them, so they stay valid; one that is kept holds its chunk in memory. ReuseBuffer changes that.
 type Scanner struct {
 	src     io.Reader
 	until   int64 // a line that starts here or behind belongs to somebody else
 	limit   int
 	lineEnd byte
+	reuse   bool
 
 	buf  []byte
 	pos  int   // start of the next line in buf
@@ -59,6 +60,9 @@ func (s *Scanner) Until(offset int64) { s.until = offset }
 
 // EndLinesWith sets the byte that ends a line, which is \n unless set.
 func (s *Scanner) EndLinesWith(b byte) { s.lineEnd = b }
+
+// ReuseBuffer makes lines valid only until the next call. It saves allocating and clearing memory for all input.
+func (s *Scanner) ReuseBuffer() { s.reuse = true }
 
 // Unread returns the text from Place on, as far as it was read: for records that span lines.
 func (s *Scanner) Unread() string { return rawmem.String(s.buf[s.pos:s.end]) }
@@ -143,7 +147,10 @@ func text(line []byte) string {
 func (s *Scanner) fill() {
 	if s.end == len(s.buf) {
 		part := s.buf[s.pos:s.end]
-		next := make([]byte, max(ChunkSize, 2*len(part)))
+		next := s.buf
+		if size := max(ChunkSize, 2*len(part)); !s.reuse || size != len(next) {
+			next = make([]byte, size)
+		}
 		copy(next, part)
 		s.base += int64(s.pos)
 		s.buf, s.pos, s.seen, s.end = next, 0, len(part), len(part)

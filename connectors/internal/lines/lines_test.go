@@ -53,6 +53,24 @@ func TestLines(t *testing.T) {
 	}
 }
 
+func TestReusedBuffer(t *testing.T) {
+	var want []string
+	for i, size := range []int{0, 10, ChunkSize - 20, 100, ChunkSize / 2, ChunkSize, 3 * ChunkSize, 7} {
+		want = append(want, slices.Repeat([]string{strings.Repeat(string(rune('a'+i)), size)}, 5)...)
+	}
+	in := strings.Join(want, "\n")
+	s := NewScanner(iotest.HalfReader(strings.NewReader(in)), 0, 0, 0)
+	s.ReuseBuffer()
+	for i, line := range want {
+		if got, err := s.Next(); err != nil || got != line || !strings.HasPrefix(in[s.Offset():], line) {
+			t.Fatalf("line %d: got %d bytes at offset %d, want %d bytes; error %v", i, len(got), s.Offset(), len(line), err)
+		}
+	}
+	if _, err := s.Next(); !errors.Is(err, io.EOF) {
+		t.Errorf("after the last line: %v", err)
+	}
+}
+
 // TestLongLine holds B-70: a line over the limit is an error at its place, and does not cost memory of its size.
 func TestLongLine(t *testing.T) {
 	in := "ab\n" + strings.Repeat("x", 3*ChunkSize) + "\ncd\n" + strings.Repeat("y", 2000) + "\nef"
