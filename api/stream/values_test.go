@@ -171,6 +171,29 @@ func TestCopiesOnlyWhereNeeded(t *testing.T) {
 	}
 }
 
+func TestObjectReuseSharesAmongChainedConsumersOnly(t *testing.T) {
+	record := cells{1}
+	chained, remote := []*addressWriter{{}, {}}, &addressWriter{borrows: true}
+	run(t, func(env *stream.Env) {
+		s := from(env.ObjectReuse(true), record)
+		to := func(s *stream.Stream[cells], w *addressWriter) {
+			stream.To(s, func(*stream.RuntimeContext) (stream.Writer[cells], error) { return w, nil })
+		}
+		stream.ForEach(stream.Update(s, func(v *cells) { *v = nil }), func(cells) error { return nil })
+		to(s, chained[0])
+		to(stream.Rebalance(s), remote)
+		to(s, chained[1])
+	})
+	for i, w := range chained {
+		if w.address != &record[0] {
+			t.Errorf("chained consumer %d got a deep copy", i)
+		}
+	}
+	if remote.address == &record[0] || *remote.address != 1 {
+		t.Errorf("the consumer in another task shares the record, or got %d", *remote.address)
+	}
+}
+
 func TestAccumulatorIsNotCopiedPerRecord(t *testing.T) {
 	type set = map[string]bool
 	var first set

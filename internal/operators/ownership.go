@@ -29,6 +29,7 @@ func Isolated(create operator.Factory, outputs []*Type, main Ownership, objectRe
 			}
 			switch {
 			case objectReuse && ownership != Stored:
+				records.Reuse(outs[i])
 			case ownership == Owned:
 				records.Give(outs[i])
 			default:

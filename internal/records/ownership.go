@@ -31,6 +31,13 @@ func Give(node any) {
 	}
 }
 
+// Reuse tells a node, before the first record, that the program has allowed object reuse.
+func Reuse(node any) {
+	if f, ok := unwrap(node).(*fanOut); ok && f.copier != nil {
+		f.copier, f.reuses = nil, true
+	}
+}
+
 // Lend returns the node through which a producer that still refers to the memory of its records sends them to node.
 func (t *Type) Lend(node any) any {
 	if t.Copier == nil || Borrows(node) {

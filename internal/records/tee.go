@@ -21,6 +21,7 @@ type fanOut struct {
 	Controls
 	copier *serde.Copier
 	owned  bool // the last consumer may have the original
+	reuses bool // consumers neither change nor keep what a record refers to, so shallow copies do
 	lends  bool // the only consumer may have the original if that refers to no memory, like a record of a flat type
 }
 
@@ -41,9 +42,11 @@ func (f *fanOut) order() (nodes []Control, copyFrom, copyTo int) {
 	}
 	copyFrom, copyTo = len(nodes), len(f.Controls)
 	nodes = append(nodes, others...)
-	if f.owned && copyTo > 0 {
+	if (f.owned || f.reuses) && copyTo > 0 {
 		copyTo--
-		Give(nodes[copyTo])
+		if !f.reuses {
+			Give(nodes[copyTo])
+		}
 	}
 	return nodes, copyFrom, copyTo
 }
@@ -52,7 +55,7 @@ func (f *fanOut) ReadsOnly() bool {
 	return !slices.ContainsFunc(f.Controls, func(n Control) bool { return !ReadsOnly(n) })
 }
 
-func (f *fanOut) BorrowsRecords() bool { return !f.owned && !f.lends }
+func (f *fanOut) BorrowsRecords() bool { return !f.owned && !f.reuses && !f.lends }
 
 func (f *fanOut) TakeRecords() { f.owned = true }
 
@@ -71,6 +74,7 @@ func (t *tee[T]) Record(v *T, ts int64) {
 		t.nodes = make([]Node[T], len(order))
 		for i, n := range order {
 			t.nodes[i] = n.(Node[T])
+			Bypass(&t.nodes[i])
 		}
 	}
 	if t.plan.lends && !t.plan.copier.Shares(rawmem.Pointer(v)) {
