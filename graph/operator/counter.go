@@ -13,6 +13,7 @@ import (
 type Counter struct {
 	n     int64
 	shown atomic.Int64
+	_     [48]byte // fills the cache line, which would otherwise hold counters of other tasks
 }
 
 // Add adds n. Only the task's goroutine calls it.

@@ -80,7 +80,7 @@ func NewBase(op *operator.Context, inputs []Input) (*Base, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.key, b.Hash, b.hashAt = reflect.New(key.Type).Interface(), hasher.Hash, hasher.At
+	b.key, b.Hash, b.hashAt = rawmem.NewScratch(key.Type), hasher.Hash, hasher.At
 	op.KeyedState()
 	op.Key = func() any {
 		if key := reflect.ValueOf(b.about); key.IsValid() && !key.IsNil() {

@@ -2,8 +2,10 @@ package operators
 
 import (
 	"iter"
+	"reflect"
 
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/rawmem"
 	"github.com/flink-go/flink-go/internal/records"
 )
 
@@ -152,7 +154,7 @@ func (n *pickOperator[T, U]) Record(v *T, ts int64) {
 //
 //go:noinline // each inlined call would compile the closure again
 func Emitter[U any](b *Base) func(U) {
-	out, result := b.Node.(operator.Node[U]), new(U)
+	out, result := b.Node.(operator.Node[U]), rawmem.NewScratch(reflect.TypeFor[U]()).(*U)
 	Bypass(&out)
 	return func(u U) {
 		*result = u

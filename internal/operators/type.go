@@ -53,7 +53,7 @@ type router struct {
 }
 
 func newRouter(key *Key, hasher *serde.Hasher, parallelism, maxParallelism int) *router {
-	r := &router{key.Select, reflect.New(key.Type).Interface(), hasher.At, parallelism, maxParallelism, -1}
+	r := &router{key.Select, rawmem.NewScratch(key.Type), hasher.At, parallelism, maxParallelism, -1}
 	if maxParallelism&(maxParallelism-1) == 0 {
 		r.shift = bits.TrailingZeros(uint(maxParallelism))
 	}

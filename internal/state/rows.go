@@ -97,7 +97,7 @@ func makeRows(b *Backend, key *Type) (*Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Rows{key: key.layout.New(1), hashOf: key.Hash, table: t, groups: make([][]uint32, b.groups())}
+	r := &Rows{key: key.layout.Unbox(key.NewScratch()), hashOf: key.Hash, table: t, groups: make([][]uint32, b.groups())}
 	r.Scope = Scope{backend: b, rows: r}
 	if b.disk != nil {
 		r.disk = newRowCache(r)

@@ -56,6 +56,9 @@ func KeyTypeOf(t reflect.Type) (*Type, error) {
 // New returns a pointer to a new zero T.
 func (t *Type) New() any { return t.layout.Box(t.layout.New(1)) }
 
+// NewScratch is New for a variable that is written for every record, see rawmem.NewScratch.
+func (t *Type) NewScratch() any { return rawmem.NewScratch(t.layout.Type()) }
+
 // Assign does *dst = *src.
 func (t *Type) Assign(dst, src any) { t.layout.Copy(t.layout.Unbox(dst), t.layout.Unbox(src)) }
 

@@ -34,7 +34,7 @@ func (t *Transformation) addCombined() operators.Stream {
 		New: func(b *operators.Base) (operators.Operator, error) {
 			hasher, err := serde.HasherOf(fields.key.Type)
 			return &combineOperator{Base: b, def: t, partial: fields, selectKey: in.Key().Select, keyType: keyType,
-				key: keyType.New(), hasher: hasher, fold: newFolder(t.Fold, in.Type().Go),
+				key: keyType.NewScratch(), hasher: hasher, fold: newFolder(t.Fold, in.Type().Go),
 				layout: layoutOf(t.Spec)}, err
 		},
 	}).KeyBy(&operators.Key{Type: fields.key.Type, Select: func(key, v any) { keyType.Assign(key, fields.key.Of(v)) }})

@@ -64,7 +64,7 @@ func newSubtask(b *operators.Base, t *Transformation) subtask {
 		Base: b, def: t, keyType: backend.TypeOf(t.Inputs[0].Key().Type),
 		byClock: t.Spec.Processing, lateness: t.Spec.Lateness.Milliseconds(), watermark: operator.NoTimestamp,
 	}
-	s.key = s.keyType.New()
+	s.key = s.keyType.NewScratch()
 	lateOutputs := []string{LateOutput}
 	if len(t.Inputs) == 2 {
 		lateOutputs = []string{LateFirstOutput, LateSecondOutput}

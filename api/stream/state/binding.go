@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"reflect"
 
 	"github.com/flink-go/flink-go/graph/keyed"
 	"github.com/flink-go/flink-go/internal/rawmem"
@@ -42,7 +41,7 @@ func newBinding(h *handle, sc *keyed.Scope) (b *binding, err error) {
 		stored = h.timed
 		b.valueField, b.timeField = rawmem.FieldOf(stored, "V"), rawmem.FieldOf(stored, "At")
 	}
-	b.stored = reflect.New(stored).Interface()
+	b.stored = rawmem.NewScratch(stored)
 	b.scratch = b.unwrap(b.stored)
 	if h.input != nil {
 		b.inputType = backend.TypeOf(h.input)
@@ -54,7 +53,7 @@ func newBinding(h *handle, sc *keyed.Scope) (b *binding, err error) {
 		b.list, err = backend.NewList(sc, h.name, stored)
 		b.sweepSome = func() bool { return b.list.Sweep(b.ttl.entries, drop) }
 	case keyed.KindMap:
-		b.key = reflect.New(h.key).Interface()
+		b.key = rawmem.NewScratch(h.key)
 		b.entries, err = backend.NewMap(sc, h.name, h.key, stored)
 		dropEntry := func(_, t any) bool { return drop(t) }
 		b.sweepSome = func() bool { return b.entries.Sweep(b.ttl.entries, dropEntry) }
