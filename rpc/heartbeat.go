@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"cmp"
+	"container/heap"
 	"context"
 	"fmt"
 	"slices"
@@ -33,11 +34,15 @@ const retryBeatAfter = 100 * time.Millisecond
 type liveness[K comparable] struct {
 	cfg     HeartbeatConfig
 	targets map[K]*liveTarget
+	queue   dueQueue  // the same targets
 	seq     int       // of the last target: fixes the order of decisions
 	next    time.Time // when tick was due to be called; zero: nobody is watched
 }
 
 type liveTarget struct {
+	key      any
+	index    int       // in the queue
+	due      time.Time // when tick has to look at it
 	seq      int
 	active   bool      // beats are sent; otherwise they are received
 	heard    time.Time // last sign of life
@@ -51,18 +56,67 @@ type lostTarget[K comparable] struct {
 	cause error
 }
 
+// dueQueue is a heap of targets by due time, so that an event costs O(log n) with n targets.
+type dueQueue []*liveTarget
+
+func (q dueQueue) Len() int           { return len(q) }
+func (q dueQueue) Less(i, j int) bool { return q[i].due.Before(q[j].due) }
+
+func (q dueQueue) Swap(i, j int) {
+	q[i], q[j] = q[j], q[i]
+	q[i].index, q[j].index = i, j
+}
+
+func (q *dueQueue) Push(x any) {
+	t := x.(*liveTarget)
+	t.index = len(*q)
+	*q = append(*q, t)
+}
+
+func (q *dueQueue) Pop() any {
+	last := len(*q) - 1
+	t := (*q)[last]
+	*q = slices.Delete(*q, last, last+1)
+	return t
+}
+
+func (t *liveTarget) setDue(timeout time.Duration) {
+	t.due = t.heard.Add(timeout)
+	if t.active && !t.beating && t.beatAt.Before(t.due) {
+		t.due = t.beatAt
+	}
+}
+
 func newLiveness[K comparable](cfg HeartbeatConfig) *liveness[K] {
 	return &liveness[K]{cfg: cfg.withDefaults(), targets: make(map[K]*liveTarget)}
 }
 
 func (l *liveness[K]) watch(k K, active bool, now time.Time) {
+	l.remove(k)
 	l.seq++
-	l.targets[k] = &liveTarget{seq: l.seq, active: active, heard: now, beatAt: now.Add(l.cfg.Interval)}
+	t := &liveTarget{key: k, seq: l.seq, active: active, heard: now, beatAt: now.Add(l.cfg.Interval)}
+	l.targets[k] = t
+	t.setDue(l.cfg.Timeout)
+	heap.Push(&l.queue, t)
+}
+
+func (l *liveness[K]) remove(k K) {
+	if t := l.targets[k]; t != nil {
+		delete(l.targets, k)
+		heap.Remove(&l.queue, t.index)
+	}
+}
+
+// reschedule follows a change of t.
+func (l *liveness[K]) reschedule(t *liveTarget) {
+	t.setDue(l.cfg.Timeout)
+	heap.Fix(&l.queue, t.index)
 }
 
 func (l *liveness[K]) heard(k K, now time.Time) {
 	if t := l.targets[k]; t != nil {
 		t.heard, t.failures = now, 0
+		l.reschedule(t)
 	}
 }
 
@@ -87,9 +141,10 @@ func (l *liveness[K]) failed(k K, seq int, err error, now time.Time) (lost bool)
 	t.failures++
 	t.beatAt = now.Add(min(retryBeatAfter, l.cfg.Interval))
 	if core.KindOf(err) == core.Fenced || l.cfg.FailureThreshold > 0 && t.failures >= l.cfg.FailureThreshold {
-		delete(l.targets, k)
+		l.remove(k)
 		return true
 	}
+	l.reschedule(t)
 	return false
 }
 
@@ -100,33 +155,29 @@ func (l *liveness[K]) tick(now time.Time) (beats []K, lost []lostTarget[K]) {
 	if late := now.Sub(l.next); !l.next.IsZero() && late > l.cfg.Interval {
 		for _, t := range l.targets {
 			t.heard = t.heard.Add(late)
+			l.reschedule(t)
 		}
 	}
-	l.next = time.Time{}
-	keys := make([]K, 0, len(l.targets))
-	for k := range l.targets {
-		keys = append(keys, k)
+	var due []*liveTarget
+	for len(l.queue) > 0 && !l.queue[0].due.After(now) {
+		due = append(due, heap.Pop(&l.queue).(*liveTarget))
 	}
-	slices.SortFunc(keys, func(a, b K) int { return l.targets[a].seq - l.targets[b].seq })
-	for _, k := range keys {
-		t := l.targets[k]
+	slices.SortFunc(due, func(a, b *liveTarget) int { return a.seq - b.seq })
+	for _, t := range due {
+		k := t.key.(K)
 		if silence := now.Sub(t.heard); silence >= l.cfg.Timeout {
 			delete(l.targets, k)
 			lost = append(lost, lostTarget[K]{k, fmt.Errorf("no heartbeat for %v", silence)})
 			continue
 		}
-		if t.active && !t.beating && !now.Before(t.beatAt) {
-			t.beating = true
-			t.beatAt = now.Add(l.cfg.Interval)
-			beats = append(beats, k)
-		}
-		due := t.heard.Add(l.cfg.Timeout)
-		if t.active && !t.beating && t.beatAt.Before(due) {
-			due = t.beatAt
-		}
-		if l.next.IsZero() || due.Before(l.next) {
-			l.next = due
-		}
+		t.beating, t.beatAt = true, now.Add(l.cfg.Interval)
+		beats = append(beats, k)
+		t.setDue(l.cfg.Timeout)
+		heap.Push(&l.queue, t)
+	}
+	l.next = time.Time{}
+	if len(l.queue) > 0 {
+		l.next = l.queue[0].due
 	}
 	return beats, lost
 }
@@ -222,7 +273,7 @@ func (m *Monitor[K]) LastHeard(k K) time.Time {
 // Forget ends the watch of k.
 func (m *Monitor[K]) Forget(k K) {
 	m.endpoint.Assert()
-	delete(m.live.targets, k)
+	m.live.remove(k)
 	m.forget(k)
 }
 
@@ -230,6 +281,7 @@ func (m *Monitor[K]) Forget(k K) {
 func (m *Monitor[K]) Stop() {
 	m.endpoint.Assert()
 	clear(m.live.targets)
+	m.live.queue = nil
 	clear(m.beats)
 	for k := range m.connections {
 		m.stopConnection(k)
