@@ -1943,6 +1943,7 @@ type DisconnectTaskManagerRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ResourceId    string                 `protobuf:"bytes,1,opt,name=resource_id,json=resourceId,proto3" json:"resource_id,omitempty"`
 	Cause         *ErrorInfo             `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
+	HandoffMillis int64                  `protobuf:"varint,3,opt,name=handoff_millis,json=handoffMillis,proto3" json:"handoff_millis,omitempty"` // its tasks keep running for so long, so that the job can take a checkpoint first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1989,6 +1990,13 @@ func (x *DisconnectTaskManagerRequest) GetCause() *ErrorInfo {
 		return x.Cause
 	}
 	return nil
+}
+
+func (x *DisconnectTaskManagerRequest) GetHandoffMillis() int64 {
+	if x != nil {
+		return x.HandoffMillis
+	}
+	return 0
 }
 
 type DisconnectTaskManagerResponse struct {
@@ -2174,11 +2182,12 @@ const file_rpc_proto_jobmaster_proto_rawDesc = "" +
 	"\x02io\x18\x03 \x01(\v2\x15.flinkgo.v1.IOMetricsR\x02io\x12;\n" +
 	"\faccumulators\x18\x04 \x03(\v2\x17.flinkgo.v1.AccumulatorR\faccumulators\x12#\n" +
 	"\rallocation_id\x18\x05 \x01(\fR\fallocationId\"\"\n" +
-	" HeartbeatFromTaskManagerResponse\"l\n" +
+	" HeartbeatFromTaskManagerResponse\"\x93\x01\n" +
 	"\x1cDisconnectTaskManagerRequest\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12+\n" +
-	"\x05cause\x18\x02 \x01(\v2\x15.flinkgo.v1.ErrorInfoR\x05cause\"\x1f\n" +
+	"\x05cause\x18\x02 \x01(\v2\x15.flinkgo.v1.ErrorInfoR\x05cause\x12%\n" +
+	"\x0ehandoff_millis\x18\x03 \x01(\x03R\rhandoffMillis\"\x1f\n" +
 	"\x1dDisconnectTaskManagerResponse2\xa7\x06\n" +
 	"\tJobMaster\x12f\n" +
 	"\x13RegisterTaskManager\x12&.flinkgo.v1.RegisterTaskManagerRequest\x1a'.flinkgo.v1.RegisterTaskManagerResponse\x12K\n" +
