@@ -14,14 +14,13 @@ var (
 	YarnStagingDirectory     = Option[string]{Key: "yarn.staging-directory", Type: text(), Optional: true, Doc: "Unset: the user's HDFS home"}
 	YarnAppMasterVCores      = Option[int]{Key: "yarn.appmaster.vcores", Type: integer(1, infinite), Default: 1, Doc: "JobManager's cores"}
 	YarnContainersVCores     = Option[int]{Key: "yarn.containers.vcores", Type: integer(-1, infinite), Default: -1, Doc: "TaskManager's cores; -1: one per slot"}
-	YarnShipFiles            = Option[[]string]{Key: "yarn.ship-files", Type: list(), Optional: true, Doc: "Files copied to every container"}
-	YarnBinary               = Option[string]{Key: "yarn.flink-go-binary", Type: text(), Optional: true, Doc: "flink-go built for the cluster. Unset: the running one"}
+	YarnBinary               = Option[string]{Key: "yarn.flink-go-binary", Type: text(), Optional: true, Doc: "flink-go for the cluster, local or in HDFS. Unset: the running one"}
 )
 
 func yarnSection() section {
 	return section{"YARN", []definition{
 		YarnApplicationID, YarnApplicationName, YarnApplicationQueue, YarnApplicationType, YarnApplicationPriority,
 		YarnApplicationNodeLabel, YarnTags, YarnApplicationAttempts, YarnAttemptFailuresValid, YarnStagingDirectory,
-		YarnAppMasterVCores, YarnContainersVCores, YarnShipFiles, YarnBinary,
+		YarnAppMasterVCores, YarnContainersVCores, YarnBinary,
 	}}
 }
