@@ -152,7 +152,7 @@ warn   text     fs.*
 warn   text     s3.*
 warn   text     presto.s3.*
 warn   text     gs.*
-silent text     yarn.*
+warn   text     yarn.*
 warn   text     containerized.*
 silent text     env.*
 silent text     table.*
