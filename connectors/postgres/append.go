@@ -2,8 +2,11 @@ package postgres
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"io"
 	"reflect"
+	"strings"
 
 	"github.com/flink-go/flink-go/api/stream"
 )
@@ -15,8 +18,11 @@ func Append[T any](dsn, table string, options ...AppendOption) stream.Sink[T] {
 	c := newConfig(record, dsn, table, options)
 	return describeSink(c, record, func(w *writer) (stream.Writer[T], error) {
 		rows := &copier{
-			writer: w, scratch: make([]byte, 0, 256),
+			writer: w, scratch: make([]byte, 0, 256), binary: w.encoder.binaryValues(record),
 			statement: fmt.Sprintf("COPY %s (%s) FROM STDIN", w.table.name, list(w.encoder.columns)),
+		}
+		if rows.binary != nil {
+			rows.statement += " (FORMAT binary)"
 		}
 		if c.exactlyOnce == "" {
 			return appendWriter[T]{rows}, nil
@@ -26,16 +32,29 @@ func Append[T any](dsn, table string, options ...AppendOption) stream.Sink[T] {
 	})
 }
 
-// copier collects rows in COPY's text format.
+// copier collects rows in one of COPY's formats.
 type copier struct {
 	*writer
 	statement string
 	rows      []byte
 	scratch   []byte
+	binary    []binaryValue // nil: text
+
+	// A full batch is copied on another goroutine, which has the session until await returns.
+	sent   []byte
+	result chan error // nil: no COPY is running
+	abort  context.CancelFunc
 }
 
 // add appends a whole row or, after an error, nothing.
 func (c *copier) add(record reflect.Value) error {
+	if c.binary != nil {
+		rows, err := c.encoder.appendBinaryRow(c.rows, record, c.binary)
+		if err == nil {
+			c.rows = rows
+		}
+		return c.config.failed(err)
+	}
 	rows := c.rows
 	for i := range c.encoder.columns {
 		value, err := c.encoder.append(c.scratch[:0], record, i)
@@ -58,12 +77,50 @@ func (c *copier) full() bool { return len(c.rows) >= batchBytes }
 
 // Flush implements stream.Writer.
 func (c *copier) Flush() error {
-	if len(c.rows) == 0 || c.err != nil {
+	if err := c.startCopy(); err != nil {
+		return err
+	}
+	return c.await()
+}
+
+// startCopy sends the collected rows, so that the server parses them while the task encodes the next ones.
+func (c *copier) startCopy() error {
+	if err := c.await(); err != nil || len(c.rows) == 0 {
+		c.rows = c.rows[:0]
+		return err
+	}
+	ctx, abort := context.WithCancel(c.rt.Context())
+	rows, result := c.rows, make(chan error, 1)
+	c.rows, c.sent, c.result, c.abort = c.sent[:0], rows, result, abort
+	var data io.Reader = bytes.NewReader(rows)
+	if c.binary != nil {
+		data = io.MultiReader(strings.NewReader(binaryHeader), data, strings.NewReader(binaryTrailer))
+	}
+	go func() {
+		_, err := c.conn.PgConn().CopyFrom(ctx, data, c.statement)
+		result <- err
+	}()
+	return nil
+}
+
+// await waits for the running COPY, if there is one.
+func (c *copier) await() error {
+	if c.result == nil {
 		return c.err
 	}
-	_, err := c.conn.PgConn().CopyFrom(c.rt.Context(), bytes.NewReader(c.rows), c.statement)
-	c.rows = c.rows[:0]
+	err := <-c.result
+	c.abort()
+	c.result = nil
 	return c.lose(err)
+}
+
+// Close implements stream.Writer. No checkpoint covers the rows of a COPY that is still running.
+func (c *copier) Close() error {
+	if c.result != nil {
+		c.abort()
+		<-c.result
+	}
+	return c.writer.Close()
 }
 
 var copyEscapes = [256]byte{'\\': '\\', '\t': 't', '\n': 'n', '\r': 'r'}
@@ -88,5 +145,5 @@ func (w appendWriter[T]) Write(v *T) error {
 	if err := w.add(reflect.ValueOf(v).Elem()); err != nil || !w.full() {
 		return err
 	}
-	return w.Flush()
+	return w.startCopy()
 }

@@ -137,9 +137,13 @@ func (e *encoder) append(dst []byte, record reflect.Value, i int) ([]byte, error
 		err = errNotText
 	}
 	if err != nil {
-		return nil, fmt.Errorf("field %s, column %s: %w", e.fields[i].name, e.columns[i].quoted(), err)
+		return nil, e.failedAt(i, err)
 	}
 	return out, nil
+}
+
+func (e *encoder) failedAt(i int, err error) error {
+	return fmt.Errorf("field %s, column %s: %w", e.fields[i].name, e.columns[i].quoted(), err)
 }
 
 func (e *encoder) appendValue(dst []byte, field reflect.Value, i int) ([]byte, error) {

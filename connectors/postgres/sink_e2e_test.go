@@ -5,6 +5,8 @@ package postgres
 import (
 	"bytes"
 	"fmt"
+	"math"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -99,9 +101,46 @@ func TestErrorPolicySkipsRecordsButNotBatches(t *testing.T) {
 		}
 		must(t, write(account{1, "a", 0}, account{2, "\x00", 0}, account{3, "\xff", 0}, account{4, "d", 0}))
 		db.want("SELECT id, owner FROM accounts ORDER BY id", "1 a; 4 d")
-		// The second record fills the batch, so the server's error arrives in Write.
+		// The second record fills the batch, so it is sent by Write.
 		wantError(t, write(account{1, "a", 0}, account{2, strings.Repeat("x", batchBytes), -1}), "check constraint")
 	}
+}
+
+func TestBinaryCopyEqualsText(t *testing.T) {
+	type row struct {
+		ID    int64
+		Tiny  int8
+		Small *int16
+		Ratio float64
+		Flag  *bool
+		Name  string
+		At    time.Time
+		Local *time.Time
+	}
+	const columns = `tiny int, small smallint, ratio float8, flag bool, name varchar(20), at timestamptz, local timestamp(3)`
+	db := newDatabase(t, `CREATE TABLE by_binary (id bigint, `+columns+`); CREATE TABLE by_text (id numeric, `+columns+`)`)
+	east := time.FixedZone("", 5*3600+1800)
+	rows := []row{
+		{},
+		{math.MinInt64, -128, new(int16(-1)), math.Inf(-1), new(true), "a\tb\\N\n'é",
+			time.Date(1969, 12, 31, 23, 59, 59, 999_999_999, east), new(time.Date(2026, 3, 29, 2, 30, 0, 123_500_000, east))},
+		{math.MaxInt64, 127, new(int16(math.MaxInt16)), math.NaN(), new(false), `\.`,
+			time.Date(12000, 1, 1, 0, 0, 0, 1000, time.UTC), new(time.Date(-43, 3, 15, 12, 0, 0, 0, time.UTC))},
+		{ID: 1, Ratio: math.SmallestNonzeroFloat64},
+	}
+	for table, binary := range map[string]bool{"by_binary": true, "by_text": false} {
+		must(t, run(t, func(env *stream.Env) {
+			stream.To(stream.From(env, collection.From(rows)), Append[row](db.dsn, table))
+		}))
+		record := reflect.TypeFor[row]()
+		c := newConfig(record, db.dsn, table, []AppendOption{})
+		described, err := describe(t.Context(), db.session(), c)
+		must(t, err)
+		if got := newEncoder(record, c.fields, described.mapped).binaryValues(record) != nil; got != binary {
+			t.Errorf("%s uses the binary format: %v", table, got)
+		}
+	}
+	db.want("SELECT count(*) FROM by_binary b JOIN by_text t ON b::text = t::text", fmt.Sprint(len(rows)))
 }
 
 func TestUpsertAndMirror(t *testing.T) {

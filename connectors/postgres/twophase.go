@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -76,14 +77,14 @@ func (w *twoPhase) send() error {
 	if !w.begun && len(w.rows) > 0 {
 		w.begun = true
 		_, err := w.conn.Exec(w.rt.Context(), "BEGIN ISOLATION LEVEL READ COMMITTED")
-		_ = w.lose(err) // Flush returns it
+		_ = w.lose(err) // startCopy returns it
 	}
-	return w.copier.Flush()
+	return w.startCopy()
 }
 
 // Prepare implements stream.Transactional.
 func (w *twoPhase) Prepare() ([]stream.Prepared, error) {
-	if err := w.send(); err != nil || !w.begun {
+	if err := cmp.Or(w.send(), w.await()); err != nil || !w.begun {
 		return nil, err
 	}
 	w.begun = false
