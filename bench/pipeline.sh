@@ -7,8 +7,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+go build -o "$work/" ./cmd/flink-go ./bench/pipeline
 if [ -n "${KILLS:-}" ]; then
-  go build -o "$work/" ./cmd/flink-go ./bench/pipeline
   "$work/pipeline" failover "$KILLS" ${DELIVERIES:-exactly-once at-least-once}
   exit
 fi
@@ -17,13 +17,17 @@ rates=${RATES:-10000,100000,300000,0}
 only=${ONLY:-^(tcp/1x1/batch|kafka/1x1/go-(linger0|txn)|nats/1x1/core)}
 deliveries=${DELIVERIES:-at-most-once at-least-once exactly-once exactly-once-committed}
 
-go build -o "$work/pipeline" ./bench/pipeline
 cp -r bench/peers/pipeline "$work/peers"
 cd "$work/peers"
 mkdir -p bin work
 go build -o bin/pipelinepeers .
-GOBIN=$PWD/bin go install github.com/nats-io/nats-server/v2@v2.15.2
-[ -d java/target/lib ] || mvn -q -B -f java/pom.xml compile dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=target/lib
+[[ $only != *nats* ]] || GOBIN=$PWD/bin go install github.com/nats-io/nats-server/v2@v2.15.2
+[[ $only != *kafka* ]] || mvn -q -B -f java/pom.xml compile dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=target/lib
+
+# Publisher and subscriber are embedded clusters that share the registry of three JobManagers.
+cluster() { FLINKGO_IO_TMP_DIRS=$work FLINKGO_ENV_LOG_DIR=$work "$work/flink-go" cluster "$@"; }
+trap 'cluster stop >&2; rm -rf "$work"' EXIT
+registry=$(cluster start --jobmanagers 3 --taskmanagers 0 | grep -oE 'http://[^ ,]+' | sort -u | paste -sd,)
 
 sync # what was built is not to be written while something is measured
 
@@ -31,7 +35,7 @@ run() { bin/pipelinepeers bench -work work -out "$work/results" -reps 1 -rates "
 for ((pair = 0; pair < ${PAIRS:-1}; pair++)); do
   run -only "$only"
   for delivery in $deliveries; do
-    own="env DELIVERY=$delivery CHECKPOINTS=1s MEET=$work/meet $work/pipeline"
+    own="env DELIVERY=$delivery CHECKPOINTS=1s FLINKGO_NETTYCONNECTOR_REGISTERSERVER_ADDRESS=$registry $work/pipeline"
     run -only "^flink-go" -ext-name "flink-go/1x1/$delivery" -ext-send "$own send" -ext-recv "$own recv"
   done
 done

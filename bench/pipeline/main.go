@@ -13,9 +13,8 @@
 //
 //	pipeline backlog [-memory MIB] [-disk MIB] [-factor N] [-interval D] [DELIVERY...]
 //
-// DELIVERY is that of package netty, CHECKPOINTS the interval of both jobs. They find each other through files in the folder MEET, or
-// without it in the registry that FLINKGO_NETTYCONNECTOR_REGISTERSERVER_ADDRESS names. PROFILE is a
-// path to write CPU profiles to.
+// DELIVERY is that of package netty, CHECKPOINTS the interval of both jobs. They find each other in the registry
+// that FLINKGO_NETTYCONNECTOR_REGISTERSERVER_ADDRESS names. PROFILE is a path to write CPU profiles to.
 package main
 
 import (
@@ -84,9 +83,6 @@ func configure(env *stream.Env) []netty.Option {
 		env.Checkpointing(stream.Every(every))
 	}
 	var options []netty.Option
-	if os.Getenv("MEET") != "" {
-		options = append(options, netty.Register(meet))
-	}
 	if d := os.Getenv("DELIVERY"); d != "" {
 		options = append(options, netty.Deliver(netty.Delivery(d)))
 	}
