@@ -48,6 +48,24 @@ type batchView struct {
 	marks   []Mark
 }
 
+// previewFrom is the smallest batch that is worth a preview.
+const previewFrom = 8
+
+// batchPreview is a records.Batch.
+type batchPreview struct {
+	batch batch
+	view  batchView
+}
+
+func (p *batchPreview) Len() int { return p.view.records }
+
+func (p *batchPreview) At(i int) (v any, ts int64) {
+	if i < len(p.view.times) {
+		return p.batch.record(i), p.view.times[i]
+	}
+	return p.batch.record(i), NoTimestamp
+}
+
 func (b *Batch[T]) view() batchView { return batchView{len(b.Records), b.Times, b.Marks} }
 
 func (b *Batch[T]) record(i int) any { return &b.Records[i] }

@@ -13,19 +13,21 @@ import (
 
 // reader turns the messages of one input into calls of its Node. It lives on the task's goroutine.
 type reader struct {
-	node     records.Receiver
-	channels records.ChannelListener // node, if it is one
-	typ      *recordType
-	batches  reflect.Type // *Batch[T]
-	codec    *serde.Type
-	aliases  bool
-	size     int
-	valve    valve
-	over     bool
-	shown    atomic.Int64 // valve.now, for other goroutines
-	slot     any          // the record being delivered, if it came in a frame
-	at       progress
-	scratch  []byte // a frame for a checkpoint
+	node      records.Receiver
+	channels  records.ChannelListener // node, if it is one
+	preview   records.Previewer       // likewise
+	typ       *recordType
+	batches   reflect.Type // *Batch[T]
+	codec     *serde.Type
+	aliases   bool
+	size      int
+	valve     valve
+	over      bool
+	shown     atomic.Int64 // valve.now, for other goroutines
+	slot      any          // the record being delivered, if it came in a frame
+	at        progress
+	previewed batchPreview
+	scratch   []byte // a frame for a checkpoint
 
 	interrupt *Interrupt
 	advancing bool // see DeliversWatermark
@@ -45,6 +47,7 @@ func (t *recordType) NewReader(node any, c ReaderConfig) (Input, error) {
 		local: c.Local, remote: c.Remote, interrupt: c.Interrupt,
 	}
 	r.channels, _ = n.(records.ChannelListener)
+	r.preview = records.PreviewerOf(n)
 	r.shown.Store(r.valve.now)
 	if r.interrupt == nil {
 		r.interrupt = new(Interrupt)
@@ -112,6 +115,10 @@ type progress struct {
 func (r *reader) batch(c int32, b batch) (done bool) {
 	view := b.view()
 	at, mark := r.at.records, r.at.marks
+	if r.preview != nil && r.at == (progress{}) && view.records >= previewFrom {
+		r.previewed = batchPreview{b, view}
+		r.preview.Preview(&r.previewed)
+	}
 	for {
 		to := view.records
 		if mark < len(view.marks) {

@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/records"
 	"github.com/flink-go/flink-go/internal/serde"
 	backend "github.com/flink-go/flink-go/internal/state"
 )
@@ -21,6 +22,8 @@ type aggregateOperator struct {
 	atEnd  bool
 	store  *backend.Store
 	result any
+
+	prefetcher backend.Prefetcher
 	// State must not keep the network frame that a string points into. Either is nil if there is nothing to copy.
 	detachRecord, detachAccumulator *serde.Copier
 }
@@ -39,6 +42,9 @@ func (a Aggregate) New(b *Base, atEnd bool) Operator {
 	}
 	return n
 }
+
+// Preview implements records.Previewer.
+func (n *aggregateOperator) Preview(batch records.Batch) { n.Prefetch(&n.prefetcher, n.store, batch) }
 
 func (n *aggregateOperator) Record(v any, ts int64) {
 	acc, first := n.store.Ref(n.key, n.selectKey(0, v, ts))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/operators"
+	"github.com/flink-go/flink-go/internal/records"
 	backend "github.com/flink-go/flink-go/internal/state"
 )
 
@@ -37,10 +38,11 @@ type sliceOperator struct {
 	emitEach, mergeEach, emitJoined, emitBehind func(k, acc any) bool
 
 	// Scratch.
-	firing Window
-	acc    any
-	into   *accStore // where mergeEach merges
-	first  *accStore
+	prefetcher backend.Prefetcher
+	firing     Window
+	acc        any
+	into       *accStore // where mergeEach merges
+	first      *accStore
 }
 
 // accStore holds the accumulators of one slice. Stores are used again for other slices.
@@ -86,6 +88,17 @@ func (n *sliceOperator) Open() error {
 func (n *sliceOperator) Close() error {
 	n.open, n.free, n.stores, n.store, n.merged, n.current, n.totals = nil, nil, nil, nil, nil, slice{}, totals{}
 	return n.close()
+}
+
+// Preview implements records.Previewer. The records of a batch mostly belong to one slice.
+func (n *sliceOperator) Preview(batch records.Batch) {
+	_, ts := batch.At(batch.Len() / 2)
+	if n.byClock {
+		ts = n.current.start
+	}
+	if i := sort.Search(len(n.open), func(i int) bool { return n.open[i].end > ts }); i < len(n.open) {
+		n.Prefetch(&n.prefetcher, n.open[i].store.Store, batch)
+	}
 }
 
 // Record adds a record to the accumulator of its key and slice.
