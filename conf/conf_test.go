@@ -464,12 +464,16 @@ func TestTable(t *testing.T) {
 // optionVariables are the names that options.go declares.
 func optionVariables(t *testing.T) []string {
 	t.Helper()
-	f, err := parser.ParseFile(token.NewFileSet(), "options.go", nil, 0)
-	if err != nil {
-		t.Fatal(err)
+	var decls []ast.Decl
+	for _, file := range []string{"options.go", "kubernetes.go", "yarn.go"} {
+		f, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		decls = append(decls, f.Decls...)
 	}
 	var names []string
-	for _, d := range f.Decls {
+	for _, d := range decls {
 		if g, ok := d.(*ast.GenDecl); ok && g.Tok == token.VAR {
 			for _, s := range g.Specs {
 				for _, n := range s.(*ast.ValueSpec).Names {

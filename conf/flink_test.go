@@ -111,7 +111,7 @@ func TestStorageOptions(t *testing.T) {
 	if shown := fmt.Sprint(c.Show()); strings.Contains(shown, "hunter2") {
 		t.Error("the secret key is shown")
 	}
-	for _, flag := range []string{"fs.default-scheme=hdfs://x", "s3.entropy.key=e", "containerized.master.env.A=b"} {
+	for _, flag := range []string{"fs.default-scheme=hdfs://x", "s3.entropy.key=e", "containerized.heap-cutoff-ratio=0.2"} {
 		if w := load(t, "", nil, flag).Warnings(); len(w) != 1 || !strings.Contains(w[0], "has no effect") {
 			t.Errorf("%s: %q", flag, w)
 		}
