@@ -28,6 +28,8 @@ type ManagerConfig struct {
 	WorkerSlots   int
 	WorkerProfile core.ResourceProfile
 	WorkerPrefix  string // of the resource ids of workers that it starts; unique to this Manager
+	// Adopts tells whether a TaskManager that registers unannounced is a worker that the driver can end; nil: none is.
+	Adopts func(core.ResourceID) bool
 
 	MinSlots  int // slotmanager.number-of-slots.min: registered even when nobody needs them
 	MaxSlots  int // slotmanager.number-of-slots.max: no worker is started beyond; 0: no limit
@@ -73,11 +75,21 @@ type Manager struct {
 	cfg     ManagerConfig
 	tms     map[core.ResourceID]*managerTM
 	jobs    map[core.JobID]*managerJob
-	pending map[core.ResourceID]time.Time // workers that were started and have not registered; until when they may
-	seq     int                           // of the last TaskManager or job: fixes the order of decisions
-	workers int                           // ever started: numbers their ids
-	holdOff time.Time                     // no worker is started before: starting them failed
-	failed  int                           // workers in a row that did not register
+	pending map[core.ResourceID]*managerTM // workers that were started and have not registered
+	seq     int                            // of the last TaskManager or job: fixes the order of decisions
+	workers int                            // ever started: numbers their ids
+	holdOff time.Time                      // no worker is started before: starting them failed
+	failed  int                            // workers in a row that did not register
+
+	// Sums and indexes over tms and pending, kept by count and remove: no event looks at all TaskManagers.
+	slots, free int
+	unreported  int
+	owned       map[core.JobID]map[core.ResourceProfile]int // slots that are requested or allocated
+	usable      *tmQueue                                    // with free slots, in the order of the rule
+	retrying    *tmQueue                                    // with slots to retry, by due
+	starting    *tmQueue                                    // pending, by due
+	idle        *tmQueue                                    // idle workers, by idleSince
+	expired     *tmQueue                                    // workers that are idle for long and were kept
 }
 
 // ManagerEffect is what the owner of a Manager must do: one of RequestSlot, StartWorkers, ReleaseWorker, NotEnough.
@@ -119,7 +131,10 @@ type managerTM struct {
 	reported  bool
 	slots     []*managerSlot // by number
 	free      int            // of slots
+	total     int            // slots, as counted
 	idleSince time.Time      // all slots are free since then; zero: they are not
+	due       time.Time      // of its next retry; while pending, until when it may register
+	inherited bool           // while pending: an earlier leader started it
 }
 
 type slotState uint8
@@ -145,6 +160,14 @@ type managerSlot struct {
 	attempts int       // of the request
 	inFlight bool      // a request was sent and Requested has not been called for it
 	retryAt  time.Time // of a request that failed, or an unclear slot
+	counted  holding   // what Manager.owned has of it
+}
+
+// holding is a slot of a job. The zero value is no job's.
+type holding struct {
+	held    bool
+	job     core.JobID
+	profile core.ResourceProfile
 }
 
 type managerJob struct {
@@ -165,47 +188,99 @@ func NewManager(cfg ManagerConfig) *Manager {
 	if cfg.NewAllocation == nil {
 		cfg.NewAllocation = core.NewAllocationID
 	}
+	byDue := func(a, b *managerTM) int { return a.due.Compare(b.due) }
 	return &Manager{
-		cfg:     cfg,
-		tms:     make(map[core.ResourceID]*managerTM),
-		jobs:    make(map[core.JobID]*managerJob),
-		pending: make(map[core.ResourceID]time.Time),
+		cfg:      cfg,
+		tms:      make(map[core.ResourceID]*managerTM),
+		jobs:     make(map[core.JobID]*managerJob),
+		pending:  make(map[core.ResourceID]*managerTM),
+		owned:    make(map[core.JobID]map[core.ResourceProfile]int),
+		usable:   newQueue(cfg.Rule.compare),
+		retrying: newQueue(byDue),
+		starting: newQueue(byDue),
+		idle:     newQueue(func(a, b *managerTM) int { return a.idleSince.Compare(b.idleSince) }),
+		expired:  newQueue(func(*managerTM, *managerTM) int { return 0 }),
 	}
+}
+
+// Inherit announces workers that an earlier leader started. They count as on their way until deadline; those that have
+// not registered by then are released.
+func (m *Manager) Inherit(ids []core.ResourceID, deadline time.Time) {
+	for _, id := range ids {
+		if m.tms[id] == nil && m.pending[id] == nil {
+			m.await(id, deadline).inherited = true
+		}
+	}
+}
+
+func (m *Manager) await(id core.ResourceID, deadline time.Time) *managerTM {
+	m.seq++
+	w := &managerTM{id: id, seq: m.seq, due: deadline}
+	m.pending[id] = w
+	m.starting.set(w, true)
+	return w
 }
 
 // Register adds a TaskManager, or replaces an earlier registration of the same id. Its slots are used when the first
 // report has told what they are.
 func (m *Manager) Register(now time.Time, id core.ResourceID, instance core.InstanceID) []ManagerEffect {
-	managed := false
-	if _, ours := m.pending[id]; ours {
+	managed := m.cfg.Adopts != nil && m.cfg.Adopts(id)
+	if w := m.pending[id]; w != nil {
 		managed = true
 		delete(m.pending, id)
+		m.starting.set(w, false)
 		m.failed = 0
 	}
 	if old := m.tms[id]; old != nil {
 		managed = managed || old.managed
+		m.remove(old)
 	}
 	m.seq++
 	m.tms[id] = &managerTM{id: id, instance: instance, seq: m.seq, managed: managed}
+	m.unreported++
 	return nil
 }
 
 // Deregister removes a TaskManager that is lost or has ended, or a worker that ended before it registered.
 func (m *Manager) Deregister(now time.Time, id core.ResourceID) []ManagerEffect {
-	if _, waited := m.pending[id]; waited {
-		m.startFailed(now, id)
-	} else if m.tms[id] == nil {
+	switch {
+	case m.pending[id] != nil:
+		m.startFailed(now, m.pending[id])
+	case m.tms[id] != nil:
+		m.remove(m.tms[id])
+	default:
 		return nil
 	}
-	delete(m.tms, id)
 	return m.match(now)
 }
 
+// Awaits tells whether a worker was started or inherited and has not registered yet.
+func (m *Manager) Awaits(id core.ResourceID) bool { return m.pending[id] != nil }
+
 // startFailed notes that a started worker will not register. One that ends at once must not be started in a loop.
-func (m *Manager) startFailed(now time.Time, id core.ResourceID) {
-	delete(m.pending, id)
+func (m *Manager) startFailed(now time.Time, w *managerTM) {
+	delete(m.pending, w.id)
+	m.starting.set(w, false)
+	if w.inherited {
+		return
+	}
 	m.holdOff = now.Add(retry.Delay(m.cfg.RetryInterval, maxBackoffFactor*m.cfg.RetryInterval, m.failed))
 	m.failed++
+}
+
+// remove forgets a registered TaskManager.
+func (m *Manager) remove(tm *managerTM) {
+	delete(m.tms, tm.id)
+	if !tm.reported {
+		m.unreported--
+	}
+	for _, s := range tm.slots {
+		m.hold(s, holding{})
+	}
+	m.slots, m.free = m.slots-tm.total, m.free-tm.free
+	for _, q := range [...]*tmQueue{m.usable, m.retrying, m.idle, m.expired} {
+		q.set(tm, false)
+	}
 }
 
 // Report takes what a TaskManager says about its slots. asOf is a time not later than the one of which the report
@@ -215,7 +290,10 @@ func (m *Manager) Report(now time.Time, id core.ResourceID, instance core.Instan
 	if tm == nil || tm.instance != instance {
 		return nil // of an earlier registration
 	}
-	tm.reported = true
+	if !tm.reported {
+		tm.reported = true
+		m.unreported--
+	}
 	known := make(map[int]*managerSlot, len(tm.slots))
 	for _, s := range tm.slots {
 		known[s.number] = s
@@ -231,8 +309,11 @@ func (m *Manager) Report(now time.Time, id core.ResourceID, instance core.Instan
 		s.learn(r, asOf)
 		tm.slots = append(tm.slots, s)
 	}
+	for _, gone := range known {
+		m.hold(gone, holding{})
+	}
 	slices.SortFunc(tm.slots, func(a, b *managerSlot) int { return cmp.Compare(a.number, b.number) })
-	tm.count(now)
+	m.count(now, tm)
 	return m.match(now)
 }
 
@@ -257,19 +338,58 @@ func (s *managerSlot) set(state slotState, job core.JobID, alloc core.Allocation
 	s.state, s.job, s.alloc, s.attempts, s.retryAt, s.inFlight = state, job, alloc, 0, time.Time{}, false
 }
 
-// count brings the sums of a TaskManager up to date.
-func (tm *managerTM) count(now time.Time) {
-	tm.free = 0
+// count brings the sums and indexes up to date after slots of tm have changed.
+func (m *Manager) count(now time.Time, tm *managerTM) {
+	m.slots, m.free = m.slots-tm.total, m.free-tm.free
+	tm.total, tm.free, tm.due = len(tm.slots), 0, time.Time{}
 	for _, s := range tm.slots {
-		if s.state == slotFree {
+		var h holding
+		switch s.state {
+		case slotFree:
 			tm.free++
+		case slotRequested, slotAllocated:
+			h = holding{true, s.job, s.profile}
+		case slotUnclear:
+		}
+		m.hold(s, h)
+		if !s.retryAt.IsZero() && (tm.due.IsZero() || s.retryAt.Before(tm.due)) {
+			tm.due = s.retryAt
 		}
 	}
+	m.slots, m.free = m.slots+tm.total, m.free+tm.free
 	switch {
-	case !tm.reported || tm.free < len(tm.slots):
+	case !tm.reported || tm.free < tm.total:
 		tm.idleSince = time.Time{}
+		m.expired.set(tm, false)
 	case tm.idleSince.IsZero():
 		tm.idleSince = now
+	}
+	m.usable.set(tm, tm.free > 0)
+	m.retrying.set(tm, !tm.due.IsZero())
+	m.idle.set(tm, tm.managed && !tm.idleSince.IsZero() && !m.expired.has(tm))
+}
+
+// hold counts a slot as h.
+func (m *Manager) hold(s *managerSlot, h holding) {
+	old := s.counted
+	if old == h {
+		return
+	}
+	s.counted = h
+	if old.held {
+		of := m.owned[old.job]
+		if of[old.profile]--; of[old.profile] == 0 {
+			delete(of, old.profile)
+		}
+		if len(of) == 0 {
+			delete(m.owned, old.job)
+		}
+	}
+	if h.held {
+		if m.owned[h.job] == nil {
+			m.owned[h.job] = make(map[core.ResourceProfile]int)
+		}
+		m.owned[h.job][h.profile]++
 	}
 }
 
@@ -285,7 +405,7 @@ func (m *Manager) SlotAvailable(now time.Time, slot core.SlotID, instance core.I
 	}
 	s.set(slotFree, core.JobID{}, core.AllocationID{})
 	s.changed = now
-	tm.count(now)
+	m.count(now, tm)
 	return m.match(now)
 }
 
@@ -316,13 +436,14 @@ func (m *Manager) Requested(now time.Time, slot core.SlotID, alloc core.Allocati
 		return nil
 	case core.KindOf(err) == core.Unavailable && s.attempts < maxSlotRequests:
 		s.retryAt = now.Add(m.cfg.RetryInterval)
+		m.count(now, tm)
 		return nil
 	}
 	// Somebody else has the slot, or its TaskManager does not answer: another slot must do, and this one waits for
 	// its next report, or for some time.
 	s.set(slotUnclear, core.JobID{}, core.AllocationID{})
 	s.retryAt = now.Add(10 * m.cfg.RetryInterval)
-	tm.count(now)
+	m.count(now, tm)
 	return m.match(now)
 }
 
@@ -344,9 +465,7 @@ func (m *Manager) Require(now time.Time, job core.JobID, required []Requirement)
 		m.jobs[job] = j
 	}
 	j.required = slices.Clone(required)
-	slices.SortStableFunc(j.required, func(a, b Requirement) int {
-		return cmp.Or(cmp.Compare(b.Profile.MemoryBytes, a.Profile.MemoryBytes), cmp.Compare(b.Profile.CPUMilli, a.Profile.CPUMilli))
-	})
+	slices.SortStableFunc(j.required, func(a, b Requirement) int { return bySize(b.Profile, a.Profile) })
 	j.told = j.told && needed >= j.needed
 	j.needed, j.holdOff = needed, time.Time{}
 	return m.match(now)
@@ -355,7 +474,8 @@ func (m *Manager) Require(now time.Time, job core.JobID, required []Requirement)
 // Tick does what time brings: repeats requests, gives up workers that do not register, ends idle ones.
 func (m *Manager) Tick(now time.Time) []ManagerEffect {
 	var out []ManagerEffect
-	for _, tm := range m.sorted() {
+	due := func(tm *managerTM) bool { return !now.Before(tm.due) }
+	for _, tm := range m.retrying.takeWhile(due) {
 		for _, s := range tm.slots {
 			if s.retryAt.IsZero() || now.Before(s.retryAt) {
 				continue
@@ -365,14 +485,17 @@ func (m *Manager) Tick(now time.Time) []ManagerEffect {
 				continue
 			}
 			s.set(slotFree, core.JobID{}, core.AllocationID{})
+			m.hold(s, holding{})
 		}
-		tm.count(now)
+		m.count(now, tm)
 	}
-	for _, id := range slices.Sorted(maps.Keys(m.pending)) {
-		if !now.Before(m.pending[id]) {
-			m.startFailed(now, id)
-			out = append(out, ReleaseWorker{id, fmt.Sprintf("it did not register within %v", m.cfg.RegistrationTimeout)})
+	for _, w := range m.starting.takeWhile(due) {
+		m.startFailed(now, w)
+		cause := fmt.Sprintf("it did not register within %v", m.cfg.RegistrationTimeout)
+		if w.inherited {
+			cause = "it did not register with the new leader"
 		}
+		out = append(out, ReleaseWorker{w.id, cause})
 	}
 	out = append(out, m.match(now)...)
 	return append(out, m.releaseIdle(now)...)
@@ -385,12 +508,8 @@ func (m *Manager) wanted(s *managerSlot) bool {
 		return false
 	}
 	has := 0
-	for _, tm := range m.tms {
-		for _, o := range tm.slots {
-			if o.job == s.job {
-				has++
-			}
-		}
+	for _, n := range m.owned[s.job] {
+		has += n
 	}
 	return has <= j.needed
 }
@@ -401,23 +520,9 @@ func (m *Manager) request(now time.Time, tm *managerTM, s *managerSlot) RequestS
 	return RequestSlot{core.SlotID{Resource: tm.id, Number: s.number}, s.job, s.alloc, s.profile}
 }
 
-// sorted lists the TaskManagers in the order of their registration.
-func (m *Manager) sorted() []*managerTM {
-	return slices.SortedFunc(maps.Values(m.tms), func(a, b *managerTM) int { return a.seq - b.seq })
-}
-
 // match gives free slots to jobs that lack some, oldest job first, and asks for workers where slots do not suffice.
 func (m *Manager) match(now time.Time) []ManagerEffect {
 	var out []ManagerEffect
-	tms := m.sorted()
-	owned := make(map[core.JobID][]core.ResourceProfile)
-	for _, tm := range tms {
-		for _, s := range tm.slots {
-			if s.state == slotRequested || s.state == slotAllocated {
-				owned[s.job] = append(owned[s.job], s.profile)
-			}
-		}
-	}
 	jobs := slices.SortedFunc(maps.Values(m.jobs), func(a, b *managerJob) int { return a.seq - b.seq })
 	unmet := 0 // slots of a new worker's profile that jobs lack
 	for _, j := range jobs {
@@ -425,23 +530,24 @@ func (m *Manager) match(now time.Time) []ManagerEffect {
 		if now.Before(j.holdOff) {
 			continue
 		}
-		for _, r := range unserved(j.required, owned[j.id]) {
-			for range r.Count {
-				tm, s := m.pick(tms, r.Profile)
+		for _, r := range unserved(j.required, m.owned[j.id]) {
+			lacking := r.Count
+			for ; lacking > 0; lacking-- {
+				tm, s := m.pick(r.Profile)
 				if s == nil {
-					j.missing++
-					if m.cfg.WorkerSlots > 0 && m.cfg.WorkerProfile.Matches(r.Profile) {
-						unmet++
-					}
-					continue
+					break
 				}
 				s.set(slotRequested, j.id, m.cfg.NewAllocation())
 				out = append(out, m.request(now, tm, s))
-				tm.count(now)
+				m.count(now, tm)
+			}
+			j.missing += lacking
+			if m.cfg.WorkerSlots > 0 && m.cfg.WorkerProfile.Matches(r.Profile) {
+				unmet += lacking
 			}
 		}
 	}
-	out = append(out, m.startWorkers(now, tms, unmet)...)
+	out = append(out, m.startWorkers(now, unmet)...)
 	// What workers on their way will bring is not missing.
 	coming := len(m.pending) * m.cfg.WorkerSlots
 	switch {
@@ -450,11 +556,7 @@ func (m *Manager) match(now time.Time) []ManagerEffect {
 	case unmet > 0 && now.Before(m.holdOff):
 		coming = unmet // more will be started
 	}
-	for _, tm := range tms {
-		if !tm.reported {
-			coming++ // it has at least one
-		}
-	}
+	coming += m.unreported // each has at least one
 	for _, j := range jobs {
 		short := j.missing - min(coming, j.missing)
 		coming -= j.missing - short
@@ -469,14 +571,20 @@ func (m *Manager) match(now time.Time) []ManagerEffect {
 	return out
 }
 
+func bySize(a, b core.ResourceProfile) int {
+	return cmp.Or(cmp.Compare(a.MemoryBytes, b.MemoryBytes), cmp.Compare(a.CPUMilli, b.CPUMilli))
+}
+
 // unserved is what of required is left when each owned slot serves the largest requirement that it can.
-func unserved(required []Requirement, owned []core.ResourceProfile) []Requirement {
+func unserved(required []Requirement, owned map[core.ResourceProfile]int) []Requirement {
 	left := slices.Clone(required)
-	for _, p := range owned {
+	for _, p := range slices.SortedFunc(maps.Keys(owned), bySize) {
+		n := owned[p]
 		for i := range left {
-			if left[i].Count > 0 && p.Matches(left[i].Profile) {
-				left[i].Count--
-				break
+			if p.Matches(left[i].Profile) {
+				served := min(n, left[i].Count)
+				left[i].Count -= served
+				n -= served
 			}
 		}
 	}
@@ -484,41 +592,40 @@ func unserved(required []Requirement, owned []core.ResourceProfile) []Requiremen
 }
 
 // pick finds the free slot that the rule prefers: nil when none serves want.
-func (m *Manager) pick(tms []*managerTM, want core.ResourceProfile) (*managerTM, *managerSlot) {
+func (m *Manager) pick(want core.ResourceProfile) (*managerTM, *managerSlot) {
 	var best *managerTM
 	var slot *managerSlot
-	for _, tm := range tms {
-		if tm.free == 0 || best != nil && !m.prefers(tm, best) {
+	for _, tm := range m.usable.items {
+		if best != nil && !m.usable.before(tm, best) {
 			continue
 		}
 		i := slices.IndexFunc(tm.slots, func(s *managerSlot) bool { return s.state == slotFree && s.profile.Matches(want) })
 		if i >= 0 {
 			best, slot = tm, tm.slots[i]
 		}
+		if best == m.usable.first() {
+			break // as always, unless slots differ in size
+		}
 	}
 	return best, slot
 }
 
-// prefers compares shares of free slots without dividing.
-func (m *Manager) prefers(a, b *managerTM) bool {
-	shareA, shareB := a.free*len(b.slots), b.free*len(a.slots)
-	if m.cfg.Rule == Pack {
-		return shareA < shareB
+// compare orders TaskManagers by their shares of free slots, the preferred one first, without dividing.
+func (r Rule) compare(a, b *managerTM) int {
+	shareA, shareB := a.free*b.total, b.free*a.total
+	if r == Pack {
+		return cmp.Compare(shareA, shareB)
 	}
-	return shareA > shareB
+	return cmp.Compare(shareB, shareA)
 }
 
 // startWorkers asks for as many workers as the slots that jobs lack, the minimum and the redundancy make necessary.
-func (m *Manager) startWorkers(now time.Time, tms []*managerTM, unmet int) []ManagerEffect {
+func (m *Manager) startWorkers(now time.Time, unmet int) []ManagerEffect {
 	size := m.cfg.WorkerSlots
 	if size == 0 || now.Before(m.holdOff) {
 		return nil
 	}
-	total, free := len(m.pending)*size, len(m.pending)*size
-	for _, tm := range tms {
-		total += len(tm.slots)
-		free += tm.free
-	}
+	total, free := m.slots+len(m.pending)*size, m.free+len(m.pending)*size
 	workers := func(slots int) int { return max(0, (slots+size-1)/size) }
 	n := max(workers(unmet+m.cfg.Redundant*size-free), workers(m.cfg.MinSlots-total))
 	if m.cfg.MaxSlots > 0 {
@@ -531,42 +638,30 @@ func (m *Manager) startWorkers(now time.Time, tms []*managerTM, unmet int) []Man
 	for i := range ids {
 		m.workers++
 		ids[i] = core.ResourceID(fmt.Sprintf("%s%d", m.cfg.WorkerPrefix, m.workers))
-		m.pending[ids[i]] = now.Add(m.cfg.RegistrationTimeout)
+		m.await(ids[i], now.Add(m.cfg.RegistrationTimeout))
 	}
 	return []ManagerEffect{StartWorkers{ids}}
 }
 
-// releaseIdle ends workers of which all slots are free for long.
+// releaseIdle ends workers of which all slots are free for long, as far as minimum and redundancy allow.
 func (m *Manager) releaseIdle(now time.Time) []ManagerEffect {
+	for _, tm := range m.idle.takeWhile(func(tm *managerTM) bool { return !now.Before(m.expiry(tm)) }) {
+		m.expired.set(tm, true)
+	}
 	var out []ManagerEffect
-	for _, tm := range m.releasable(now) {
-		delete(m.tms, tm.id)
+	for tm := m.expired.first(); m.spare(tm); tm = m.expired.first() {
+		m.remove(tm)
 		out = append(out, ReleaseWorker{tm.id, fmt.Sprintf("it was idle for %v", m.cfg.TaskManagerTimeout)})
 	}
 	return out
 }
 
-// releasable lists the workers that are idle for long, as far as minimum and redundancy allow.
-func (m *Manager) releasable(now time.Time) []*managerTM {
-	total, free := 0, 0
-	for _, tm := range m.tms {
-		total += len(tm.slots)
-		free += tm.free
-	}
-	var out []*managerTM
-	for _, tm := range m.sorted() {
-		n := len(tm.slots)
-		if m.idleFor(tm, now) && total-n >= m.cfg.MinSlots && free-n >= m.cfg.Redundant*m.cfg.WorkerSlots {
-			total, free = total-n, free-n
-			out = append(out, tm)
-		}
-	}
-	return out
+// spare tells whether minimum and redundancy hold without an idle worker, which may be nil.
+func (m *Manager) spare(tm *managerTM) bool {
+	return tm != nil && m.slots-tm.total >= m.cfg.MinSlots && m.free-tm.total >= m.cfg.Redundant*m.cfg.WorkerSlots
 }
 
-func (m *Manager) idleFor(tm *managerTM, now time.Time) bool {
-	return tm.managed && !tm.idleSince.IsZero() && !now.Before(tm.idleSince.Add(m.cfg.TaskManagerTimeout))
-}
+func (m *Manager) expiry(tm *managerTM) time.Time { return tm.idleSince.Add(m.cfg.TaskManagerTimeout) }
 
 // NextTick is when Tick has something to do if nothing happens before; ok is false if never.
 func (m *Manager) NextTick(now time.Time) (at time.Time, ok bool) {
@@ -575,20 +670,16 @@ func (m *Manager) NextTick(now time.Time) (at time.Time, ok bool) {
 			at, ok = t, true
 		}
 	}
-	for _, tm := range m.tms {
-		for _, s := range tm.slots {
-			due(s.retryAt)
-		}
-		// One that was idle long enough goes now, or must stay for the minimum's sake.
-		if tm.managed && !tm.idleSince.IsZero() && !m.idleFor(tm, now) {
-			due(tm.idleSince.Add(m.cfg.TaskManagerTimeout))
+	for _, q := range [...]*tmQueue{m.retrying, m.starting} {
+		if tm := q.first(); tm != nil {
+			due(tm.due)
 		}
 	}
-	for _, tm := range m.releasable(now) {
-		due(tm.idleSince.Add(m.cfg.TaskManagerTimeout))
+	if tm := m.idle.first(); tm != nil {
+		due(m.expiry(tm))
 	}
-	for _, t := range m.pending {
-		due(t)
+	if tm := m.expired.first(); m.spare(tm) {
+		due(m.expiry(tm))
 	}
 	for _, j := range m.jobs {
 		if now.Before(j.holdOff) {
@@ -609,12 +700,7 @@ type ManagerCounts struct{ TaskManagers, Slots, Free, PendingWorkers int }
 
 // Counts tells how many TaskManagers are registered, and how many slots they have.
 func (m *Manager) Counts() ManagerCounts {
-	c := ManagerCounts{TaskManagers: len(m.tms), PendingWorkers: len(m.pending)}
-	for _, tm := range m.tms {
-		c.Slots += len(tm.slots)
-		c.Free += tm.free
-	}
-	return c
+	return ManagerCounts{TaskManagers: len(m.tms), Slots: m.slots, Free: m.free, PendingWorkers: len(m.pending)}
 }
 
 // Missing tells how many slots a job requires, and how many of those are neither its own nor requested for it.

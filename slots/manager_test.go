@@ -20,7 +20,7 @@ import (
 // happens; it stays that time until the next one. What a command prints are the effects.
 //
 //	new [pack] [worker-slots=n] [max=n] [min=n] [redundant=n] [startup=s] [idle=s] [mem=n]
-//	register tm [instance=n]          deregister tm
+//	register tm [instance=n]          deregister tm              inherit tm
 //	report tm [instance=n] [asof=s]   one line per slot: number free|job:alloc [mem=n]
 //	require job n[xmem] ...           requested tm slot alloc [err=unavailable|conflict]
 //	available tm slot alloc           tick                       state
@@ -102,6 +102,7 @@ func (s *managerScript) run(t *testing.T, d *datadriven.TestData) string {
 			WorkerSlots:        scriptInt(t, d, "worker-slots", 0),
 			WorkerProfile:      core.ResourceProfile{MemoryBytes: int64(scriptInt(t, d, "mem", 0))},
 			WorkerPrefix:       "worker-",
+			Adopts:             func(id core.ResourceID) bool { return strings.HasPrefix(string(id), "stray") },
 			MinSlots:           scriptInt(t, d, "min", 0),
 			MaxSlots:           scriptInt(t, d, "max", 0),
 			Redundant:          scriptInt(t, d, "redundant", 0),
@@ -120,6 +121,9 @@ func (s *managerScript) run(t *testing.T, d *datadriven.TestData) string {
 		return s.effects(s.m.Tick(s.now))
 	case "register":
 		return s.effects(s.m.Register(s.now, core.ResourceID(plain[0]), instance))
+	case "inherit":
+		s.m.Inherit([]core.ResourceID{core.ResourceID(plain[0])}, s.now.Add(10*time.Second))
+		return s.effects(nil)
 	case "deregister":
 		return s.effects(s.m.Deregister(s.now, core.ResourceID(plain[0])))
 	case "report":
@@ -343,6 +347,13 @@ func TestManagerConverges(t *testing.T) {
 					}
 					given[s.Alloc] = slot
 				}
+			}
+			total := 0
+			for id := range tms {
+				total += len(m.SlotsOf(id))
+			}
+			if c := m.Counts(); c.Slots != total || c.Free > total-len(given) {
+				t.Fatalf("counts are %+v, with %d slots of which %d are given", c, total, len(given))
 			}
 		}
 		// From here on everything arrives, and reports come each ten seconds.

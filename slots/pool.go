@@ -530,6 +530,22 @@ func (p *Pool) Tick(now time.Time) []PoolEffect {
 	return p.declare(out)
 }
 
+// GiveUp fails all requests that wait, because their slots will not come.
+func (p *Pool) GiveUp(cause error) []PoolEffect {
+	var failed []int
+	for _, r := range p.pending {
+		if r.waits() {
+			p.end(r)
+			failed = append(failed, r.ID)
+		}
+	}
+	if len(failed) == 0 {
+		return nil
+	}
+	p.trim()
+	return p.declare([]PoolEffect{PoolFailed{failed, core.E("allocate slots", core.NoResource, "", cause)}})
+}
+
 // trim drops completed requests and used slots from the heads of their queues.
 func (p *Pool) trim() {
 	if p.nWait == 0 {
