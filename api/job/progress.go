@@ -50,6 +50,11 @@ func (p *progress) update(now rest.Progress) {
 	line, state := p.line(now)
 	failure := failureLine(now.Failure)
 	again := failure == failureLine(p.last.Failure)
+	// The live line is cut at the terminal's width, and the driver's explanation is at its end.
+	if p.live && now.Waiting != p.last.Waiting && strings.Contains(now.Waiting, "cannot start a slot") {
+		p.done()
+		_, _ = fmt.Fprintf(p.out, "%s waits for %s\n", now.Name, failureLine(now.Waiting))
+	}
 	p.last, p.silent = now, time.Time{}
 	if lives := now.State == core.JobRestarting || now.State == core.JobRunning; lives && failure != "" && !again {
 		p.done()

@@ -11,6 +11,14 @@ import (
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
 
+// DriverNews is what the cluster's driver has reported. Its methods do not block.
+type DriverNews interface {
+	// StartProblem says why TaskManagers do not start, "" if nothing is known, and whether waiting is useless.
+	StartProblem() (message string, fatal bool)
+	// ExitCause says why a TaskManager has ended unexpectedly, "" if that is not known.
+	ExitCause(core.ResourceID) string
+}
+
 // Config is what a JobMaster needs to know. Job, Service, ResourceManager and Log must be set; a zero duration or
 // count is replaced by Flink's default.
 type Config struct {
@@ -21,6 +29,9 @@ type Config struct {
 	// ResourceManager finds the active ResourceManager. It is asked before each registration, so it may give another
 	// address after a change of leader; an error is retried with backoff. It must watch ctx.
 	ResourceManager func(ctx context.Context) (rpc.Address, error)
+
+	// Driver explains TaskManagers that do not start or have ended; may be nil.
+	Driver DriverNews
 
 	// BlobAddress is the RPC server from which TaskManagers fetch the program, "" for embedded jobs.
 	BlobAddress string

@@ -37,11 +37,13 @@ type ProcessConfig struct {
 // Process starts TaskManagers as processes of this machine. They do not outlive this process (on Linux the kernel
 // sees to it), nor Close.
 type Process struct {
-	cfg    ProcessConfig
-	exited func(core.ResourceID, error)
-	start  chan startRequest // unbuffered: a request is either taken or refused by Close
-	done   chan struct{}     // closed by Close
-	wg     sync.WaitGroup
+	cfg     ProcessConfig
+	durable bool // see DurableProcess
+	exited  func(core.ResourceID, error)
+	start   chan startRequest // unbuffered: a request is either taken or refused by Close
+	done    chan struct{}     // closed by Close
+	wg      sync.WaitGroup
+	awaits  sync.WaitGroup // goroutines that end with a process
 
 	mu     sync.Mutex
 	closed bool
@@ -63,7 +65,9 @@ type startRequest struct {
 var _ Driver = (*Process)(nil)
 
 // NewProcess makes a driver that has started nothing yet.
-func NewProcess(cfg ProcessConfig) (*Process, error) {
+func NewProcess(cfg ProcessConfig) (*Process, error) { return newProcess(cfg, false) }
+
+func newProcess(cfg ProcessConfig, durable bool) (*Process, error) {
 	if len(cfg.Command) == 0 || cfg.Worker.Slots < 1 {
 		return nil, core.E("configure process driver", core.Invalid, "", errors.New("it needs a command and at least one slot per TaskManager"))
 	}
@@ -72,11 +76,12 @@ func NewProcess(cfg ProcessConfig) (*Process, error) {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	p := &Process{
-		cfg:    cfg,
-		exited: func(core.ResourceID, error) {},
-		start:  make(chan startRequest),
-		done:   make(chan struct{}),
-		procs:  make(map[core.ResourceID]*process),
+		cfg:     cfg,
+		durable: durable,
+		exited:  func(core.ResourceID, error) {},
+		start:   make(chan startRequest),
+		done:    make(chan struct{}),
+		procs:   make(map[core.ResourceID]*process),
 	}
 	p.wg.Go(p.starter)
 	return p, nil
@@ -115,7 +120,9 @@ func (p *Process) starter() {
 		case r := <-p.start:
 			r.answer <- p.launch(r.id)
 		case <-p.done:
-			p.stopAll() // before the thread is given up
+			if !p.durable {
+				p.stopAll() // before the thread is given up
+			}
 			return
 		}
 	}
@@ -135,6 +142,9 @@ func (p *Process) launch(id core.ResourceID) error {
 		cmd.Env[i] = fill(v)
 	}
 	cmd.SysProcAttr = childAttributes()
+	if p.durable {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	}
 	if p.cfg.LogDir != "" {
 		out, err := os.OpenFile(filepath.Join(p.cfg.LogDir, fileName(id)+".out"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 		if err != nil {
@@ -157,7 +167,7 @@ func (p *Process) launch(id core.ResourceID) error {
 	proc := &process{id: id, cmd: cmd, gone: make(chan struct{})}
 	p.procs[id] = proc
 	p.cfg.Log.Info("TaskManager process started", "taskmanager", id, "pid", cmd.Process.Pid)
-	p.wg.Go(func() { p.await(proc) }) // ends with the process
+	p.awaits.Go(func() { p.await(proc) })
 	return nil
 }
 
@@ -240,5 +250,29 @@ func (p *Process) Close() error {
 	}
 	p.mu.Unlock()
 	p.wg.Wait()
+	if !p.durable {
+		p.awaits.Wait()
+	}
+	return nil
+}
+
+// DurableProcess is a Process whose TaskManagers outlive Close and this process, for clusters with high availability.
+// The next leader may be on another machine, so it learns of them when they register, and ends them by RPC.
+type DurableProcess struct{ *Process }
+
+var _ Durable = DurableProcess{}
+
+// NewDurableProcess makes a driver that has started nothing yet.
+func NewDurableProcess(cfg ProcessConfig) (DurableProcess, error) {
+	p, err := newProcess(cfg, true)
+	return DurableProcess{p}, err
+}
+
+// Inherited knows of none.
+func (DurableProcess) Inherited() []core.ResourceID { return nil }
+
+// Finish ends the processes that this driver started.
+func (p DurableProcess) Finish(context.Context, Outcome) error {
+	p.stopAll()
 	return nil
 }

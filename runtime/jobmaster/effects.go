@@ -372,6 +372,7 @@ func (m *JobMaster) finish() {
 	m.ending = 2
 	m.checkpoints.ended(status, m.endedPart)
 	m.final = m.exec.Archive(time.Now(), "")
+	m.explainExits(m.final)
 	m.final.Checkpoints = m.checkpoints.archive()
 	close(m.ended)
 	m.restart = time.Time{}

@@ -197,6 +197,9 @@ func (m *JobMaster) reportCheckpoints(in *pb.ReportCheckpointsRequest) error {
 // DisconnectTaskManager implements rpc.JobMasterGateway.
 func (g *gateway) DisconnectTaskManager(ctx context.Context, in *pb.DisconnectTaskManagerRequest) (*pb.DisconnectTaskManagerResponse, error) {
 	m := g.m
+	if millis := in.GetHandoffMillis(); millis > 0 {
+		m.handOff(ctx, core.ResourceID(in.GetResourceId()), time.Duration(millis)*time.Millisecond)
+	}
 	return rpc.Call(ctx, m.ep, func() (*pb.DisconnectTaskManagerResponse, error) {
 		cause := in.GetCause()
 		m.dropTaskManager(core.ResourceID(in.GetResourceId()), core.ParseKind(cause.GetKind()), fmt.Errorf("it disconnected: %s", cause.GetMessage()))

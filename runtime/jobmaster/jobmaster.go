@@ -240,6 +240,7 @@ func (m *JobMaster) Snapshot(ctx context.Context) (*scheduler.ArchivedJob, error
 	}
 	picture, err := rpc.Call(ctx, m.ep, func() (*scheduler.ArchivedJob, error) {
 		a := m.exec.Archive(time.Now(), m.pool.Waiting())
+		m.explainExits(a)
 		if why := m.checkpoints.waits; why != "" && !a.Status.Terminal() {
 			a.Waiting = why
 		}

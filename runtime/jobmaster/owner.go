@@ -56,7 +56,7 @@ func (o owner) mark(ctx context.Context, folder *storage.Folder) error {
 		return err
 	case o.is(other):
 		return nil
-	case other.Host == "" || other.Host != o.Host || other.PID == o.PID || !gone(other.PID):
+	case !o.outlives(other):
 		return core.E("use folder", core.Conflict, folder.URL(), fmt.Errorf("another JobManager, %s (pid %d on %q), runs this job with the same folder since %s; if it is gone, delete the file %s there",
 			other.JobManager, other.PID, other.Host, other.Since, ownerName))
 	}
@@ -69,6 +69,22 @@ func (o owner) mark(ctx context.Context, folder *storage.Folder) error {
 // is tells whether a mark is o's: it was written when the answer was lost, in an earlier leader session, or for an earlier graph of the job.
 func (o owner) is(mark owner) bool {
 	return mark.Session == o.Session || mark.Job != "" && mark.Job == o.Job
+}
+
+// processStart is when this process began.
+var processStart = time.Now()
+
+// outlives tells whether the process that wrote a mark is known to be gone. A restarted container has the host name and
+// the pid of its predecessor.
+func (o owner) outlives(mark owner) bool {
+	if mark.Host == "" || mark.Host != o.Host {
+		return false
+	}
+	if mark.PID != o.PID {
+		return gone(mark.PID)
+	}
+	since, err := time.Parse(time.RFC3339, mark.Since)
+	return err == nil && since.Before(processStart.Truncate(time.Second))
 }
 
 // gone tells whether there is no process with this id.

@@ -185,6 +185,7 @@ func (r *resourceManager) askCluster() {
 				}
 			}
 			m.pool.SetCluster(c)
+			m.explainStart(c)
 		}
 		m.ep.After(clusterInterval, r.askCluster)
 	})

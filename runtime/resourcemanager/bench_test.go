@@ -82,3 +82,45 @@ func BenchmarkThousandSlots(b *testing.B) {
 		b.StartTimer()
 	}
 }
+
+// TaskManagers join one after the other, get a slot request each, and leave. The time per TaskManager should not grow
+// with their number.
+func BenchmarkJoinAndLeave(b *testing.B) {
+	for _, n := range []int{100, 1000, 4000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			for b.Loop() {
+				joinAndLeave(b, n)
+			}
+			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*n), "µs/TaskManager")
+		})
+	}
+}
+
+func joinAndLeave(b *testing.B, n int) {
+	must := func(_ any, err error) {
+		if err != nil {
+			b.Fatal(err)
+		}
+	}
+	ctx, service, job := b.Context(), rpc.NewLocal("jm"), core.NewJobID().Bytes()
+	rm, err := resourcemanager.New(resourcemanager.Config{Service: service, Log: slog.New(slog.DiscardHandler)})
+	must(nil, err)
+	defer rm.Close()
+	te := countingExecutor{requests: make(chan struct{}, n)}
+	must(nil, service.Serve("taskexecutor", core.Token{}, te))
+	must(rm.RegisterJobMaster(ctx, &pb.RegisterJobMasterRequest{JobId: job, RpcAddress: "jm", Endpoint: "jobmaster"}))
+	must(rm.DeclareRequiredResources(ctx, &pb.DeclareRequiredResourcesRequest{
+		JobId: job, Requirements: []*pb.ResourceRequirement{{Count: int32(n)}},
+	}))
+	for i := range n {
+		id := fmt.Sprint("tm", i)
+		out, err := rm.RegisterTaskExecutor(ctx, &pb.RegisterTaskExecutorRequest{ResourceId: id, RpcAddress: "jm", Endpoint: "taskexecutor"})
+		must(nil, err)
+		report := &pb.SlotReport{Slots: []*pb.SlotStatus{{Slot: &pb.SlotID{ResourceId: id}}}}
+		must(rm.SendSlotReport(ctx, &pb.SendSlotReportRequest{ResourceId: id, InstanceId: out.GetInstanceId(), Report: report}))
+		<-te.requests
+	}
+	for i := range n {
+		must(rm.DisconnectTaskExecutor(ctx, &pb.DisconnectTaskExecutorRequest{ResourceId: fmt.Sprint("tm", i)}))
+	}
+}

@@ -31,6 +31,8 @@ type Config struct {
 	Slots       slots.ManagerConfig
 	Heartbeat   rpc.HeartbeatConfig
 	CallTimeout time.Duration // of calls to TaskExecutors, 10 s
+	// ReconnectTimeout is how long a worker that was inherited or lost has to register before it is ended, 10 s.
+	ReconnectTimeout time.Duration
 }
 
 // ResourceManager is the endpoint. Its exported methods may be called from any goroutine.
@@ -38,6 +40,7 @@ type ResourceManager struct {
 	cfg      Config
 	endpoint *rpc.Endpoint
 	log      *slog.Logger
+	news     news
 
 	// The rest belongs to the main goroutine.
 	manager      *slots.Manager
@@ -46,6 +49,7 @@ type ResourceManager struct {
 	tmMonitor    *rpc.Monitor[core.ResourceID]
 	jobs         map[core.JobID]*jobMaster
 	jobMonitor   *rpc.Monitor[core.JobID]
+	workers      map[core.ResourceID]bool // that the driver has, and that were not released
 	stopTick     func()
 	shuttingDown bool
 }
@@ -76,10 +80,15 @@ func New(cfg Config) (*ResourceManager, error) {
 		cfg.Driver = driver.Standalone{}
 	}
 	cfg.CallTimeout = cmp.Or(cfg.CallTimeout, 10*time.Second)
+	cfg.ReconnectTimeout = cmp.Or(cfg.ReconnectTimeout, 10*time.Second)
 	worker := cfg.Driver.Worker()
 	cfg.Slots.WorkerSlots, cfg.Slots.WorkerProfile = worker.Slots, worker.Profile
 	cfg.Slots.WorkerPrefix = cmp.Or(cfg.Slots.WorkerPrefix, fmt.Sprintf("tm-%s-", core.NewInstanceID().String()[:6]))
 	cfg.Slots.Start = time.Now()
+	durable, _ := cfg.Driver.(driver.Durable)
+	if durable != nil {
+		cfg.Slots.Adopts = isWorkerID
+	}
 	endpoint := rpc.NewEndpoint(EndpointName, cfg.Log)
 	rm := &ResourceManager{
 		cfg:      cfg,
@@ -89,7 +98,11 @@ func New(cfg Config) (*ResourceManager, error) {
 		tms:      make(map[core.ResourceID]*taskManager),
 		gone:     make(map[core.ResourceID]string),
 		jobs:     make(map[core.JobID]*jobMaster),
+		workers:  make(map[core.ResourceID]bool),
 		stopTick: func() {},
+	}
+	if durable != nil {
+		rm.inherit(durable.Inherited())
 	}
 	rm.tmMonitor = rpc.NewMonitor(endpoint, cfg.Heartbeat, func(id core.ResourceID, cause error) {
 		rm.dropTaskManager(id, fmt.Sprintf("lost: %v", cause), true)
@@ -100,6 +113,9 @@ func New(cfg Config) (*ResourceManager, error) {
 	cfg.Driver.Watch(func(id core.ResourceID, cause error) {
 		endpoint.Run(func() { rm.workerExited(id, cause) })
 	})
+	if r, ok := cfg.Driver.(driver.Reporter); ok {
+		r.WatchProblems(func(p driver.Problem) { endpoint.Run(func() { rm.workerProblem(p) }) })
+	}
 	if err := cfg.Service.Serve(EndpointName, cfg.Token, rm); err != nil {
 		return nil, errors.Join(fmt.Errorf("start resource manager: %w", err), cfg.Driver.Close(), endpoint.Close())
 	}
@@ -112,9 +128,15 @@ func (rm *ResourceManager) Address() rpc.Address {
 	return rpc.Address{Server: rm.cfg.Service.Address(), Endpoint: EndpointName, Token: rm.cfg.Token}
 }
 
-// Close ends the TaskManagers that the driver started and then the endpoint. TaskManagers that came by themselves
+// Close closes the driver, which ends its TaskManagers unless it is durable, and then the endpoint. Other TaskManagers
 // notice that their registration is gone. It is idempotent.
 func (rm *ResourceManager) Close() error {
+	rm.stop()
+	return errors.Join(rm.cfg.Driver.Close(), rm.endpoint.Close())
+}
+
+// stop ends all decisions.
+func (rm *ResourceManager) stop() {
 	rm.cfg.Service.Remove(EndpointName)
 	// An error says that it was closed before.
 	_, _ = rpc.Call(context.Background(), rm.endpoint, func() (struct{}, error) {
@@ -124,7 +146,6 @@ func (rm *ResourceManager) Close() error {
 		rm.stopTick()
 		return struct{}{}, nil
 	})
-	return errors.Join(rm.cfg.Driver.Close(), rm.endpoint.Close())
 }
 
 // apply carries effects out, in order, and sets the timer for what time will bring.
@@ -199,35 +220,6 @@ func (rm *ResourceManager) requestSlot(e slots.RequestSlot) {
 	}, answered)
 }
 
-func (rm *ResourceManager) startWorkers(ids []core.ResourceID) {
-	rm.log.Info("TaskManagers are started", "taskmanagers", ids)
-	for _, id := range ids {
-		rpc.Await(rm.endpoint, func(ctx context.Context) (struct{}, error) {
-			return struct{}{}, rm.cfg.Driver.StartWorker(ctx, id)
-		}, func(_ struct{}, err error) {
-			if err != nil {
-				rm.log.Error("TaskManager does not start", "taskmanager", id, "err", err)
-				rm.apply(rm.manager.Deregister(time.Now(), id))
-			}
-		})
-	}
-}
-
-func (rm *ResourceManager) releaseWorker(e slots.ReleaseWorker) {
-	rm.log.Info("TaskManager is ended", "taskmanager", e.ID, "cause", e.Cause)
-	rm.forgetTaskManager(e.ID)
-	rm.cfg.Driver.StopWorker(e.ID)
-}
-
-// workerExited is told by the driver, long before heartbeats would be missed.
-func (rm *ResourceManager) workerExited(id core.ResourceID, cause error) {
-	if rm.tms[id] != nil {
-		rm.dropTaskManager(id, cause.Error(), false)
-		return
-	}
-	rm.apply(rm.manager.Deregister(time.Now(), id))
-}
-
 // RegisterTaskExecutor begins a registration; the same id again replaces the older one (S-105, S-106).
 func (rm *ResourceManager) RegisterTaskExecutor(ctx context.Context, in *pb.RegisterTaskExecutorRequest) (*pb.RegisterTaskExecutorResponse, error) {
 	id := core.ResourceID(in.GetResourceId())
@@ -249,6 +241,9 @@ func (rm *ResourceManager) RegisterTaskExecutor(ctx context.Context, in *pb.Regi
 		rm.tmMonitor.Watch(id, rm.heartbeat(tm))
 		rm.tmMonitor.WatchConnection(id, rm.cfg.Service, in.GetRpcAddress())
 		rm.log.Info("TaskExecutor registered", "taskmanager", id, "address", in.GetRpcAddress(), "slots", in.GetSlots(), "again", again)
+		if rm.manager.Awaits(id) {
+			rm.news.setProblem(driver.Problem{})
+		}
 		rm.apply(rm.manager.Register(time.Now(), id, tm.instance))
 		interval, timeout := rm.heartbeatTimes()
 		return &pb.RegisterTaskExecutorResponse{
@@ -382,6 +377,7 @@ func (rm *ResourceManager) dropTaskManager(id core.ResourceID, cause string, tel
 	if !tell {
 		return
 	}
+	rm.awaitReturn(id)
 	rpc.Await(rm.endpoint, func(ctx context.Context) (struct{}, error) {
 		ctx, cancel := context.WithTimeout(ctx, rm.cfg.CallTimeout)
 		defer cancel()
@@ -412,6 +408,9 @@ func (rm *ResourceManager) RegisterJobMaster(ctx context.Context, in *pb.Registe
 		}
 		if rm.jobs[id] == nil {
 			rm.jobs[id] = &jobMaster{id: id, address: address}
+			if rm.manager.Counts().PendingWorkers == 0 {
+				rm.news.outdate()
+			}
 			rm.log.Info("JobMaster registered", "job", id, "address", address.Server)
 		}
 		rm.jobMonitor.Watch(id, nil)

@@ -19,6 +19,7 @@ type Config struct {
 	Endpoint    string          // name under which it is served; "" is "taskexecutor"
 	Host        string          // host name of this TaskManager, for people
 	DataHost    string          // host name or address at which its workers are reached
+	DataPort    int             // at which they are reached; 0: the one that is bound
 	Slots       int             // taskmanager.numberOfTaskSlots
 	SlotProfile core.ResourceProfile
 	Hardware    core.HardwareDescription
@@ -37,6 +38,7 @@ type Config struct {
 	CancellationTimeout time.Duration  // task.cancellation.timeout, 3 min: then the worker of the task is killed
 	CallTimeout         time.Duration  // of one RPC, 10 s
 	OrphanTimeout       time.Duration  // high-availability.orphan-timeout, 10 min: tasks without a JobMaster end after it
+	HandOffTimeout      time.Duration  // taskmanager.handoff-timeout: how long Close waits for checkpoints; 0: not at all
 	RetryMin, RetryMax  time.Duration  // backoff of a call that is repeated, 20 ms to 5 s
 	Random              func() float64 // in [0,1), for the jitter of the backoff; nil: at random
 

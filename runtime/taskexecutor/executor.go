@@ -93,6 +93,11 @@ func (t *TaskExecutor) Start() error {
 	return nil
 }
 
+// Registered tells whether a ResourceManager uses this TaskExecutor's slots. An error means that it does not respond.
+func (t *TaskExecutor) Registered(ctx context.Context) (bool, error) {
+	return rpc.Call(ctx, t.ep, func() (bool, error) { return t.rm.registered, nil })
+}
+
 // Done is closed when the TaskExecutor ended by itself: it reached no ResourceManager in time (Err says more), or it
 // was told to shut down. It still has to be closed.
 func (t *TaskExecutor) Done() <-chan struct{} { return t.done }
@@ -156,10 +161,14 @@ func (t *TaskExecutor) leave() {
 		leaving = append(leaving, t.sayGoodbye(j, core.Canceled, cause))
 		told = append(told, j)
 	}
-	// The goodbyes are sent side by side and briefly: whoever does not hear them notices by missing heartbeats. Tasks end only
+	patience := 3 * time.Second
+	if len(told) > 0 {
+		patience += t.cfg.HandOffTimeout // their JobMasters take a checkpoint first
+	}
+	// The goodbyes are sent side by side: whoever does not hear them notices by missing heartbeats. Tasks end only
 	// then: a neighbor that loses its connection first would look like a failure of the job.
 	rpc.Await(t.ep, func(ctx context.Context) (struct{}, error) {
-		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		var wg sync.WaitGroup
 		for _, say := range leaving {

@@ -1,6 +1,7 @@
 package taskexecutor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -278,11 +279,11 @@ func (t *TaskExecutor) ownInactive(j *job) []slots.TableSlot {
 	})
 }
 
-// dataAddress is where peers reach the worker of the job: the host that is announced, the port that was bound.
+// dataAddress is where peers reach the worker of the job: the host and port that are announced.
 func (t *TaskExecutor) dataAddress(j *job) string {
 	addr := j.listener.Addr()
 	if tcp, ok := addr.(*net.TCPAddr); ok && t.cfg.DataHost != "" {
-		return net.JoinHostPort(t.cfg.DataHost, fmt.Sprint(tcp.Port))
+		return net.JoinHostPort(t.cfg.DataHost, fmt.Sprint(cmp.Or(t.cfg.DataPort, tcp.Port)))
 	}
 	return addr.String()
 }
@@ -422,6 +423,9 @@ func (t *TaskExecutor) sayGoodbye(j *job, kind core.Kind, cause string) func(con
 	in := &pb.DisconnectTaskManagerRequest{
 		ResourceId: string(t.cfg.Resource),
 		Cause:      &pb.ErrorInfo{Message: cause, Kind: kind.String()},
+	}
+	if t.closing && len(j.attempts) > 0 {
+		in.HandoffMillis = t.cfg.HandOffTimeout.Milliseconds()
 	}
 	return func(ctx context.Context) {
 		// Whoever does not hear it notices by missing heartbeats.

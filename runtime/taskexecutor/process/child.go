@@ -191,6 +191,7 @@ func (c *child) exec(job *graph.JobGraph, path, dir string) (*pb.ErrorInfo, erro
 	}
 	defer out.close()
 	defer errs.close()
+	out.forward.to, errs.forward.to = c.l.cfg.Stdout, c.l.cfg.Stderr
 	env, err := c.environment(job, dir)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -26,6 +27,8 @@ type Config struct {
 	LogDir string
 	// LogLimit bounds each of these files; one older file is kept beside it. 16 MiB.
 	LogLimit int64
+	// Stdout and Stderr get a copy of what workers print, in whole lines, from several goroutines; nil: no copy.
+	Stdout, Stderr io.Writer
 	// Env names the variables of this process that workers may see, besides a few harmless ones. An entry
 	// NAME=value sets a variable instead.
 	Env []string

@@ -23,6 +23,8 @@ type stream struct {
 	path  string
 	limit int64
 
+	forward lineWriter
+
 	file   *os.File
 	size   int64
 	failed error     // why the last write did not work; nil: it did
@@ -53,8 +55,10 @@ func (s *stream) copy() {
 		n, err := s.r.Read(buf)
 		if n > 0 {
 			s.take(buf[:n])
+			s.forward.write(buf[:n])
 		}
 		if err != nil {
+			s.forward.flush()
 			return
 		}
 	}

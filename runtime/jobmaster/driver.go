@@ -1,0 +1,56 @@
+package jobmaster
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/scheduler"
+	"github.com/flink-go/flink-go/slots"
+)
+
+// explainStart tells a job that waits for slots why the driver's TaskManagers do not start. A job that has never run
+// fails if waiting is useless; one that has state to lose keeps waiting.
+func (m *JobMaster) explainStart(c slots.PoolCluster) {
+	if m.cfg.Driver == nil {
+		return
+	}
+	problem, fatal := m.cfg.Driver.StartProblem()
+	if problem == "" {
+		return
+	}
+	c.Refusal = "it cannot start a slot: " + problem
+	m.pool.SetCluster(c)
+	if isNew := m.cfg.Recover == nil && m.cfg.resume == nil; fatal && (isNew && !m.settled || m.onTrial()) {
+		m.applyPool(m.pool.GiveUp(errors.New(problem)))
+	}
+}
+
+// explainExits adds to the loss of a TaskManager why it exited, which the driver learns after the job has noticed.
+func (m *JobMaster) explainExits(job *scheduler.ArchivedJob) {
+	if m.cfg.Driver == nil {
+		return
+	}
+	explain := func(f *scheduler.FailureInfo, on core.ResourceID) {
+		if cause := m.cfg.Driver.ExitCause(on); cause != "" && !strings.Contains(f.Message, cause) {
+			f.Message = "TaskManager " + string(on) + " exited (" + cause + "): " + f.Message
+		}
+	}
+	for i := range job.Exceptions {
+		root := &job.Exceptions[i]
+		latest := job.Failure != nil && *job.Failure == root.FailureInfo
+		entries := []*scheduler.ExceptionEntry{root}
+		for k := range root.Concurrent {
+			entries = append(entries, &root.Concurrent[k])
+		}
+		for _, e := range entries {
+			if e.Kind != core.Unavailable.String() {
+				continue
+			}
+			explain(&e.FailureInfo, e.Resource)
+			if latest {
+				explain(job.Failure, e.Resource)
+			}
+		}
+	}
+}
