@@ -80,7 +80,7 @@ var layers = map[string][]string{
 		"internal/shipped"},
 	"runtime/cluster": {"core", "conf", "graph", "internal/certs", "rpc", "rpc/proto", "rpc/wire", "web", "runtime/blob", "runtime/metrics", "runtime/metrics/prom", "runtime/metrics/jobs", "runtime/dispatcher",
 		"runtime/resourcemanager", "runtime/jobmaster", "runtime/taskexecutor", "runtime/taskexecutor/process", "runtime/worker", "runtime/driver", "scheduler", "slots",
-		"runtime/checkpoint", "runtime/checkpoint/storage", "runtime/registry"},
+		"runtime/checkpoint", "runtime/checkpoint/storage", "runtime/registry", "internal/storedregistry"},
 
 	"api": {},
 	"api/stream": {"internal/flowcontrol", "core", "graph", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream/state", "rpc/proto", "internal/operators",
@@ -125,7 +125,7 @@ var layers = map[string][]string{
 		"runtime/registry", "runtime/registry/node", "cmd/internal/members", "cmd/internal/tracing", "runtime/metrics/jobs", "runtime/metrics/traces",
 		"internal/joblog", "internal/stateview", "runtime/checkpoint/storage",
 		"cmd/internal/envscan", "internal/resume",
-		"cmd/internal/engines", "cmd/internal/daemon", "internal/deploy", "internal/kubernetes", "internal/yarn"},
+		"cmd/internal/engines", "internal/launch", "runtime/driver", "internal/deploy", "internal/kubernetes", "internal/yarn"},
 	"examples/files": {"api/stream", "api/job", "connectors/file", "runtime/checkpoint/storage/s3"},
 	"examples/":      {"api/stream", "api/stream/state", "api/stream/window", "api/job", "connectors/", "examples/internal/result"},
 	"internal/":      {"core"},
@@ -151,7 +151,11 @@ var layers = map[string][]string{
 	"internal/sharedregistry": {"core", "conf", "api/rest", "graph/operator", "internal/certs"},
 
 	// Clusters on Kubernetes and YARN. Only the commands link these.
+	"internal/launch": {"core", "conf", "api/rest", "internal/deploy", "internal/storedregistry", "runtime/checkpoint/storage",
+		"runtime/cluster"},
 	"internal/deploy": {"core", "conf", "internal/certs", "runtime/driver"},
+
+	"internal/storedregistry": {"core", "rpc", "rpc/proto", "runtime/checkpoint/storage", "runtime/registry"},
 
 	"internal/captures":  {"graph"},
 	"internal/keygroups": {"core", "graph", "graph/snapshot", "rpc/proto"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -22,8 +23,19 @@ type CopiesConfig struct {
 	ID, Address string
 	// Members returns all JobManagers, this one among them; nil: there is no other.
 	Members func(ctx context.Context) ([]*pb.RegistryMember, error)
+	// Remote keeps the copies in place of other JobManagers; may be nil.
+	Remote  Remote
 	Connect rpc.Service
 	Log     *slog.Logger
+}
+
+// Remote is storage that every JobManager reaches.
+type Remote interface {
+	// Put stores a blob durably; it may be there already.
+	Put(ctx context.Context, key core.BlobKey, content io.Reader) error
+	// Open reads a blob. The error is of kind NotFound if there is none.
+	Open(ctx context.Context, key core.BlobKey) (io.ReadCloser, error)
+	Delete(ctx context.Context, key core.BlobKey) error
 }
 
 // Copies keeps the programs of jobs at a majority of the JobManagers, so that whoever leads next can get them. Its methods may be
@@ -33,6 +45,8 @@ type Copies struct {
 	ctx    context.Context // ends at Close
 	cancel context.CancelFunc
 	work   sync.WaitGroup
+
+	downloading sync.Mutex
 
 	mu      sync.Mutex
 	fetches map[core.BlobKey]chan struct{} // under way; closed when over
@@ -86,6 +100,9 @@ func (c *Copies) Spread(ctx context.Context, epoch int64, key core.BlobKey) erro
 	if !c.cfg.Store.Has(key) { // whoever fetches it checks what it is
 		return core.E(op, core.NotFound, key.String(), errors.New("it is not here: upload it again"))
 	}
+	if c.cfg.Remote != nil {
+		return c.upload(ctx, key)
+	}
 	if c.cfg.Members == nil {
 		return nil
 	}
@@ -104,6 +121,37 @@ func (c *Copies) Spread(ctx context.Context, epoch int64, key core.BlobKey) erro
 		case <-time.After(copyPause):
 		}
 	}
+}
+
+func (c *Copies) upload(ctx context.Context, key core.BlobKey) error {
+	f, _, err := c.cfg.Store.Open(key)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // only read
+	return c.cfg.Remote.Put(ctx, key, f)
+}
+
+func (c *Copies) download(ctx context.Context, key core.BlobKey) error {
+	c.downloading.Lock()
+	defer c.downloading.Unlock()
+	if intact(c.cfg.Store.Path(key), key, 0o600) {
+		return nil // another caller was first
+	}
+	r, err := c.cfg.Remote.Open(ctx, key)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = r.Close() }() // only read
+	got, _, err := c.cfg.Store.Put(ctx, r, 0)
+	switch {
+	case err != nil:
+		return core.E("download program", core.Unavailable, key.String(), err)
+	case got != key:
+		err = fmt.Errorf("it has SHA-256 %s: %w", got, ErrCorrupt)
+		return core.E("download program", core.Internal, key.String(), errors.Join(err, c.cfg.Store.Remove(got)))
+	}
+	return nil
 }
 
 // spread asks all others at once, and returns when enough have it. The rest goes on.
@@ -186,6 +234,9 @@ func (c *Copies) Need(ctx context.Context, key core.BlobKey) error {
 	if intact(c.cfg.Store.Path(key), key, 0o600) {
 		return nil
 	}
+	if c.cfg.Remote != nil {
+		return c.download(ctx, key)
+	}
 	if c.cfg.Members == nil {
 		return core.E("get program", core.NotFound, key.String(), errors.New("it is not here, and there is no other JobManager"))
 	}
@@ -217,6 +268,13 @@ func (c *Copies) Drop(epoch int64, key core.BlobKey) {
 		c.cfg.Log.Warn("unused program was not removed", "program", key, "error", err)
 		if core.KindOf(err) == core.Fenced {
 			return
+		}
+	}
+	if c.cfg.Remote != nil {
+		ctx, cancel := context.WithTimeout(c.ctx, membersTimeout)
+		defer cancel()
+		if err := c.cfg.Remote.Delete(ctx, key); err != nil {
+			c.cfg.Log.Warn("unused program was not removed from the storage directory", "program", key, "error", err)
 		}
 	}
 	if c.cfg.Members == nil {

@@ -29,19 +29,34 @@ type control struct {
 	token      core.Token // of its endpoints
 	rm         *resourcemanager.ResourceManager
 	dispatcher *dispatcher.Dispatcher
+	outcome    func() *driver.Outcome
+	endWork    func() // ends what superviseJob has started; may be nil
 }
 
 // close ends the session. Calls are refused first, so that nothing of it begins any more.
 func (c *control) close() error {
 	c.service.Remove(dispatcher.EndpointName)
 	c.service.Remove(resourcemanager.EndpointName)
-	return errors.Join(c.dispatcher.Close(), c.rm.Close())
+	if c.endWork != nil {
+		c.endWork()
+	}
+	err := c.dispatcher.Close()
+	if outcome := c.outcome(); outcome != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), finishPatience)
+		defer cancel()
+		err = errors.Join(err, c.rm.Finish(ctx, *outcome))
+	}
+	return errors.Join(err, c.rm.Close())
 }
+
+// finishPatience is how long a driver may take to end its cluster.
+const finishPatience = 20 * time.Second
 
 // controlOptions are what differs between kinds of clusters.
 type controlOptions struct {
-	shutDown func()             // a client wants the cluster to end; must not block; may be nil
-	unused   func(core.BlobKey) // no job needs this program any more; may be nil
+	shutDown func()                 // a client wants the cluster to end; must not block; may be nil
+	unused   func(core.BlobKey)     // no job needs this program any more; may be nil
+	outcome  func() *driver.Outcome // how the cluster has ended for good, nil if it has not
 	// checkpointDir is the folder for checkpoints if none is configured; newDir makes it, before the first job that takes any.
 	storage       *storage.Registry // opens it; nil: files only
 	checkpointDir string
@@ -89,6 +104,8 @@ func startControl(c *conf.Config, log *slog.Logger, service rpc.Service, d drive
 		Slots:       slotManagerConfig(c),
 		Heartbeat:   heartbeat,
 		CallTimeout: conf.PekkoAskTimeout.Get(c),
+
+		ReconnectTimeout: o.takeOver,
 	})
 	if err != nil {
 		return nil, err
@@ -100,7 +117,7 @@ func startControl(c *conf.Config, log *slog.Logger, service rpc.Service, d drive
 		}
 		job = atHome(job)
 		cfg := jobMasterConfig(forJob, log, service, rm.Address(), job)
-		cfg.Storage = o.storage
+		cfg.Storage, cfg.Driver = o.storage, rm
 		cfg.Checkpointing = checkpointDefaults(forJob, o.checkpointDir)
 		cfg.Nearby = cfg.Checkpointing.Directory == o.checkpointDir && job.Config.Checkpointing.Directory == ""
 		return cfg, o.useDefaultDir(&cfg.Checkpointing, &job.Config.Checkpointing)
@@ -145,7 +162,7 @@ func startControl(c *conf.Config, log *slog.Logger, service rpc.Service, d drive
 		_ = rm.Close()
 		return nil, err
 	}
-	return &control{service, token, rm, disp}, nil
+	return &control{service: service, token: token, rm: rm, dispatcher: disp, outcome: o.outcome}, nil
 }
 
 // archiveDir is the local folder for ended jobs; Flink writes it as a URI.

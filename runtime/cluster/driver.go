@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"maps"
 	"net"
@@ -15,11 +17,31 @@ import (
 	"github.com/flink-go/flink-go/runtime/driver"
 )
 
-// newDriver makes the driver that the configuration names. rpcAddress is where TaskManagers find this JobManager.
-func newDriver(c *conf.Config, log *slog.Logger, rpcAddress string, dir *workDir) (driver.Driver, error) {
-	if conf.ResourceManagerDriver.Get(c) != "process" {
+// OpenDriver opens the driver that resourcemanager.driver names, for one leader session of the JobManager at self.
+type OpenDriver func(ctx context.Context, c *conf.Config, log *slog.Logger, self Ready) (driver.Durable, error)
+
+// newDriver makes the driver of a leader session.
+func (m *JobManager) newDriver(ctx context.Context, c *conf.Config) (driver.Driver, error) {
+	switch name := conf.ResourceManagerDriver.Get(c); {
+	case name == "standalone":
 		return driver.Standalone{}, nil
+	case name == "process":
+		return newProcessDriver(c, m.log, m.service.Address(), m.dir)
+	case m.openDriver == nil:
+		return nil, core.E("open driver", core.Invalid, name, errors.New("this program lacks it: use flink-go jobmanager"))
 	}
+	d, err := m.openDriver(ctx, c, m.log, Ready{RPC: m.ready.RPC, REST: m.ready.REST})
+	if err != nil {
+		return nil, err
+	}
+	if f, ok := d.(driver.Failer); ok {
+		f.WatchFailure(m.finish)
+	}
+	return d, nil
+}
+
+// newProcessDriver starts TaskManagers on this machine. rpcAddress is where they find this JobManager.
+func newProcessDriver(c *conf.Config, log *slog.Logger, rpcAddress string, dir *workDir) (driver.Driver, error) {
 	command, err := taskManagerCommand()
 	if err != nil {
 		return nil, err
@@ -34,13 +56,17 @@ func newDriver(c *conf.Config, log *slog.Logger, rpcAddress string, dir *workDir
 	if err != nil {
 		return nil, err
 	}
-	return driver.NewProcess(driver.ProcessConfig{
+	cfg := driver.ProcessConfig{
 		Worker:  driver.Worker{Slots: conf.TaskManagerNumberOfTaskSlots.Get(c)},
 		Command: command,
 		Env:     environ,
 		LogDir:  logDir,
 		Log:     log,
-	})
+	}
+	if c.HighlyAvailable() || c.RecoversFromStorage() {
+		return driver.NewDurableProcess(cfg)
+	}
+	return driver.NewProcess(cfg)
 }
 
 // taskManagerCommand runs a TaskManager: flink-go has it as a verb, the command jobmanager has it beside it.
@@ -76,9 +102,17 @@ func taskManagerEnviron(c *conf.Config, rpcAddress, logDir string) ([]string, er
 	if err != nil {
 		return nil, core.E("configure TaskManagers", core.Internal, "", err)
 	}
-	environ := slices.DeleteFunc(os.Environ(), func(e string) bool {
+	return append(environWithoutSettings(), envDefines+"="+string(b)), nil
+}
+
+// environWithoutSettings is the environment of this process, without what would configure a child.
+func environWithoutSettings() []string {
+	return slices.DeleteFunc(os.Environ(), func(e string) bool {
 		name, _, _ := strings.Cut(e, "=")
-		return strings.HasPrefix(name, "FLINK_") || strings.HasPrefix(name, conf.EnvPrefix) || name == "ROOT_LOG_LEVEL" || name == "MAX_LOG_FILE_NUMBER"
+		if name == conf.EnvName(conf.S3PathStyleAccess.Key) {
+			return false // the S3 client reads it
+		}
+		return strings.HasPrefix(name, "FLINK_") || strings.HasPrefix(name, conf.EnvPrefix) ||
+			name == "ROOT_LOG_LEVEL" || name == "MAX_LOG_FILE_NUMBER"
 	})
-	return append(environ, envDefines+"="+string(b)), nil
 }

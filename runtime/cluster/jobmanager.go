@@ -17,12 +17,14 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/certs"
+	"github.com/flink-go/flink-go/internal/storedregistry"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/rpc/wire"
 	"github.com/flink-go/flink-go/runtime/blob"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/dispatcher"
+	"github.com/flink-go/flink-go/runtime/driver"
 	"github.com/flink-go/flink-go/runtime/metrics"
 	"github.com/flink-go/flink-go/runtime/metrics/jobs"
 	"github.com/flink-go/flink-go/runtime/registry"
@@ -48,6 +50,11 @@ type JobManager struct {
 	inMemory                       bool          // the registry ends with this process
 	joined                         chan struct{} // closed when member is set
 	storage                        *storage.Registry
+	home                           *storedregistry.Home // nil: high-availability.storageDir is unset, or only a shared blob store
+	openDriver                     OpenDriver
+	probes                         *probes
+	up                             chan struct{} // closed when REST is served
+	ownREST                        string        // the URL at which this machine reaches it
 	web                            *web.Server
 	serving                        sync.WaitGroup // of the REST server
 
@@ -55,10 +62,11 @@ type JobManager struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
 
-	end   sync.Once
-	done  chan struct{} // closed when a client wants the cluster to end
-	ended atomic.Bool   // for good: nothing is kept
-	err   error         // why; valid after done is closed
+	end     sync.Once
+	done    chan struct{}                  // closed when a client wants the cluster to end
+	ended   atomic.Bool                    // for good: nothing is kept
+	outcome atomic.Pointer[driver.Outcome] // set by the leader that ends the cluster
+	err     error                          // why; valid after done is closed
 
 	closing sync.Once
 	closed  error
@@ -68,6 +76,11 @@ type JobManager struct {
 // the others then. checkpoints opens the folders of checkpoints, nil: files only; it belongs to the JobManager. open opens its part
 // of the registry, nil: in memory.
 func StartJobManager(c *conf.Config, log *slog.Logger, checkpoints *storage.Registry, open OpenMember) (*JobManager, error) {
+	return Extensions{Storage: checkpoints, OpenMember: open}.StartJobManager(c, log)
+}
+
+// StartJobManager is the function of that name, with these extensions.
+func (x Extensions) StartJobManager(c *conf.Config, log *slog.Logger) (*JobManager, error) {
 	listeners := []conf.Option[string]{conf.JobManagerBindHost, conf.RestBindAddress}
 	if c.HighlyAvailable() {
 		listeners = append(listeners, conf.RaftBindHost)
@@ -79,9 +92,12 @@ func StartJobManager(c *conf.Config, log *slog.Logger, checkpoints *storage.Regi
 		return nil, err
 	}
 	warnInsecure(c, log)
-	m := &JobManager{log: log, storage: checkpoints, joined: make(chan struct{}), done: make(chan struct{})}
+	m := &JobManager{
+		log: log, storage: x.Storage, openDriver: x.OpenDriver,
+		joined: make(chan struct{}), up: make(chan struct{}), done: make(chan struct{}),
+	}
 	m.ctx, m.stop = context.WithCancel(context.Background())
-	if err := m.start(c, open); err != nil {
+	if err := m.start(c, x.OpenMember); err != nil {
 		return nil, errors.Join(err, m.Close(context.Background()))
 	}
 	return m, nil
@@ -106,15 +122,24 @@ func (m *JobManager) start(c *conf.Config, open OpenMember) error {
 	if m.restCertificates, err = restCertificates(c, who, m.log); err != nil {
 		return err
 	}
+	outerPort := 0
 	if bind, set := conf.JobManagerRPCBindPort.Lookup(c); set {
+		if _, given := conf.JobManagerRPCPort.Lookup(c); given || c.HighlyAvailable() {
+			outerPort = rpcPort
+		}
 		rpcPort = bind
 	}
 	bindHost := conf.JobManagerBindHost.Get(c)
+	if m.probes, err = startProbes(c, conf.JobManagerProbePort, bindHost, m.health()); err != nil {
+		return err
+	}
 	rpcListener, err := listen(bindHost, onePort(rpcPort), conf.JobManagerRPCPort.Key)
 	if err != nil {
 		return err
 	}
-	m.service = wire.NewService(rpcListener, wire.Options{Address: advertised(rpcListener, rpcHost), Certificates: m.certificates, Log: m.log})
+	m.service = wire.NewService(rpcListener, wire.Options{
+		Address: atPort(advertised(rpcListener, rpcHost), outerPort), Certificates: m.certificates, Log: m.log,
+	})
 	if conf.IsLoopback(bindHost) && !conf.IsLoopback(rpcHost) {
 		m.log.Warn("TaskManagers on other machines do not reach this JobManager, which listens to its own machine only", "key", conf.JobManagerBindHost.Key, "address", rpcHost)
 	}
@@ -127,6 +152,10 @@ func (m *JobManager) start(c *conf.Config, open OpenMember) error {
 		RPC:  m.service.Address(),
 		REST: RESTURL(c, advertised(restListener, restHost)),
 	}
+	m.ownREST = m.ready.REST
+	if at, ok := restListener.Addr().(*net.TCPAddr); ok && at.IP.IsUnspecified() {
+		m.ownREST = RESTURL(c, atPort("localhost:0", at.Port))
+	}
 	// From here on the REST listener has no owner but this function, until the server takes it.
 	if err := m.startComponents(c, bindHost, open); err != nil {
 		return errors.Join(err, restListener.Close())
@@ -137,6 +166,7 @@ func (m *JobManager) start(c *conf.Config, open OpenMember) error {
 		}
 	})
 	m.ready.Member, m.ready.Leads = m.plan.id, m.leadership.leaderName() == m.plan.id
+	close(m.up)
 	m.log.Info("JobManager is up", "member", m.plan.id, "leader", m.leadership.leaderName(), "rpc", m.ready.RPC, "rest", m.ready.REST, "dir", m.dir.path)
 	return nil
 }
@@ -177,7 +207,7 @@ func (m *JobManager) startComponents(c *conf.Config, bindHost string, open OpenM
 	if err != nil {
 		return err
 	}
-	if err := m.service.Serve(blob.EndpointName, core.Token{}, blob.NewServer(store)); err != nil {
+	if err := m.serveBlobs(c, store); err != nil {
 		return err
 	}
 	host := hostOf(m.service.Address())
@@ -188,25 +218,14 @@ func (m *JobManager) startComponents(c *conf.Config, bindHost string, open OpenM
 	m.leadership = newLeadership(m.plan.id, m.log, func(ctx context.Context, leader *pb.RegistryLeader) (*control, error) {
 		return m.lead(ctx, c, leader)
 	})
-	if err := m.join(c, open, store); err != nil {
+	if err := m.join(c, open); err != nil {
 		return err
 	}
 	return m.startWeb(c, store)
 }
 
-// blobDir is where programs are kept: where all JobManagers have them if they share storage.
-func blobDir(c *conf.Config, dir *workDir) string {
-	if configured := conf.BlobStorageDirectory.Get(c); configured != "" {
-		return configured
-	}
-	if shared := conf.HighAvailabilityStorageDir.Get(c); shared != "" && c.HighlyAvailable() {
-		return filepath.Join(localPath(shared), fileName(strings.Trim(conf.HighAvailabilityClusterID.Get(c), "/")), "blobs")
-	}
-	return filepath.Join(dir.path, "blobs")
-}
-
 // join makes this JobManager a member of its registry.
-func (m *JobManager) join(c *conf.Config, open OpenMember, store *blob.Store) error {
+func (m *JobManager) join(c *conf.Config, open OpenMember) error {
 	cfg := MemberConfig{
 		ID:        m.plan.id,
 		Lead:      &pb.RegistryLead{Member: m.plan.id, RpcAddress: m.ready.RPC, RestAddress: m.ready.REST},
@@ -220,6 +239,8 @@ func (m *JobManager) join(c *conf.Config, open OpenMember, store *blob.Store) er
 	switch {
 	case open == nil && m.plan.several:
 		return core.E("join registry", core.Invalid, "", errors.New("this program has no registry that JobManagers could share: use the commands jobmanager or flink-go"))
+	case c.RecoversFromStorage():
+		open = m.openStored
 	case open == nil || !m.plan.keeps:
 		open, m.inMemory = openMemory, true
 	default:
@@ -243,14 +264,6 @@ func (m *JobManager) join(c *conf.Config, open OpenMember, store *blob.Store) er
 	if m.member, err = open(cfg); err != nil {
 		return err
 	}
-	copies := blob.CopiesConfig{Store: store, ID: m.plan.id, Address: m.ready.RPC, Connect: m.service, Log: m.log}
-	if m.plan.several && conf.HighAvailabilityStorageDir.Get(c) == "" { // or all have the same
-		copies.Members = func(ctx context.Context) ([]*pb.RegistryMember, error) {
-			group, err := m.member.Members(ctx)
-			return group.GetMembers(), err
-		}
-	}
-	m.copies = blob.NewCopies(copies)
 	close(m.joined)
 	if err := m.service.Serve(registry.EndpointName, core.Token{}, &registry.Server{Registry: m.member, Group: m.member, Blob: m.copies.Serve}); err != nil {
 		return err
@@ -279,20 +292,25 @@ func (m *JobManager) lead(ctx context.Context, c *conf.Config, leader *pb.Regist
 	case <-ctx.Done():
 		return nil, core.E("lead", core.Canceled, m.plan.id, context.Cause(ctx))
 	}
-	d, err := newDriver(c, m.log, m.service.Address(), m.dir)
+	d, err := m.newDriver(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	epoch := leader.GetEpoch()
 	m.copies.Heard(epoch)
-	return startControl(c, m.log, m.service, d, controlOptions{
+	ctl, err := startControl(c, m.log, m.service, d, controlOptions{
 		registry: m.member, leader: leader, ephemeral: m.inMemory, takeOver: conf.HighAvailabilityTakeOverTimeout.Get(c),
-		shutDown: func() { m.endCluster(leader) },                              //nolint:contextcheck // the end of the cluster outlives the session
+		shutDown: func() { m.endCluster(c, leader) },                           //nolint:contextcheck // the end of the cluster outlives the session
 		unused:   func(program core.BlobKey) { m.copies.Drop(epoch, program) }, //nolint:contextcheck // as Copies says
 		spread:   func(ctx context.Context, program core.BlobKey) error { return m.copies.Spread(ctx, epoch, program) },
 		need:     m.copies.Need,
 		storage:  m.storage, checkpointDir: defaultCheckpointDir(c), newDir: makeDefaultDir,
+		outcome: m.outcome.Load,
 	})
+	if err == nil {
+		m.superviseJob(ctx, c, ctl, epoch)
+	}
+	return ctl, err
 }
 
 func (m *JobManager) startWeb(c *conf.Config, store *blob.Store) error {
@@ -330,8 +348,11 @@ func (m *JobManager) startWeb(c *conf.Config, store *blob.Store) error {
 	if cfg.ClientTLS, err = clientTLS(c, m.restCertificates); err != nil {
 		return err
 	}
+	if m.plan.several || m.home != nil {
+		cfg.Uploads = uploads{m.leadership, m.copies}
+	}
 	if m.plan.several {
-		cfg.Member, cfg.Uploads = m.plan.id, uploads{m.leadership, m.copies}
+		cfg.Member = m.plan.id
 		cfg.Leader = func(ctx context.Context) (web.Leader, error) { return m.leadership.await(ctx, m.member.Problem) }
 	}
 	if path := conf.WebLogPath.Get(c); path != "" {
@@ -369,16 +390,22 @@ const (
 )
 
 // endCluster ends all JobManagers of the cluster for good, when a client wants that of the leader.
-func (m *JobManager) endCluster(leader *pb.RegistryLeader) {
-	m.running.Go(func() { // ends within endPatience
+func (m *JobManager) endCluster(c *conf.Config, leader *pb.RegistryLeader) {
+	m.running.Go(func() { // ends within cleanUpPatience and endPatience
+		outcome := driver.Outcome{Status: core.JobFinished}
+		if endsWithJob(c) {
+			outcome = m.jobOutcome(m.ctx)
+		}
 		ctx, cancel := context.WithTimeout(m.ctx, endPatience)
 		defer cancel()
+		m.outcome.Store(&outcome) // before awaitEnd can end this JobManager
 		if m.plan.several {
 			cmd := registry.NewCommand(leader.GetEpoch())
 			cmd.Operations = append(cmd.Operations, registry.PutBytes(registry.CounterKey(endedName), []byte{1}))
 			if _, err := m.member.Commit(ctx, cmd); err != nil {
 				// They may go on, with this one as a member: its directory stays.
 				m.log.Warn("the other JobManagers were not notified of the cluster shutdown; this one ends, and keeps its part of the registry", "error", err)
+				m.outcome.Store(nil)
 				m.finish(nil)
 				return
 			}
@@ -462,7 +489,10 @@ func (m *JobManager) close(ctx context.Context) error {
 		m.copies.Close()
 	}
 	m.running.Wait()
-	errs = append(errs, m.reporting.close())
+	if m.home != nil && m.outcome.Load() != nil {
+		errs = append(errs, m.home.Remove(ctx))
+	}
+	errs = append(errs, m.reporting.close(), m.probes.close())
 	if m.service != nil {
 		errs = append(errs, m.service.Close())
 	}
@@ -535,10 +565,10 @@ func hostOf(address string) string {
 }
 
 // startMetrics serves the metrics of this process on an RPC server of their own, which others reach at host.
-func startMetrics(bindHost, host string, log *slog.Logger, certificates *certs.Store, registry *metrics.Registry) (*wire.Service, *metrics.QueryService, error) {
-	l, err := net.Listen("tcp", net.JoinHostPort(bindHost, "0"))
+func startMetrics(c *conf.Config, bindHost, host string, log *slog.Logger, certificates *certs.Store, registry *metrics.Registry) (*wire.Service, *metrics.QueryService, error) {
+	l, err := listen(bindHost, conf.MetricsQueryServicePort.Get(c), conf.MetricsQueryServicePort.Key)
 	if err != nil {
-		return nil, nil, core.E("listen for metrics", core.Invalid, bindHost, err)
+		return nil, nil, err
 	}
 	service := wire.NewService(l, wire.Options{Address: advertised(l, host), Certificates: certificates, Log: log})
 	query, err := metrics.NewQueryService(service, registry, log)
@@ -556,6 +586,14 @@ func advertised(l net.Listener, host string) string {
 		return l.Addr().String()
 	}
 	return net.JoinHostPort(host, strconv.Itoa(at.Port))
+}
+
+// atPort is address with another port, such as the outer one of a NAT; 0 keeps its own.
+func atPort(address string, port int) string {
+	if port == 0 {
+		return address
+	}
+	return net.JoinHostPort(hostOf(address), strconv.Itoa(port))
 }
 
 // everywhere tells whether a host stands for all addresses of a machine, and so for none under which others reach it.

@@ -133,6 +133,9 @@ func planMember(c *conf.Config) (memberPlan, error) {
 		}
 		return memberPlan{id: self.ID, several: true, keeps: true, dir: dir}, nil
 	}
+	if c.RecoversFromStorage() {
+		return memberPlan{id: aloneID}, nil
+	}
 	// Alone it is known by its directory, and a port that is configured makes that the same one after a restart.
 	return memberPlan{id: aloneID, keeps: named || dir != "" || conf.JobManagerRPCPort.Get(c) != 0, dir: dir}, nil
 }

@@ -47,16 +47,29 @@ type component interface {
 	Close(ctx context.Context) error
 }
 
+// Extensions are the parts of a daemon that commands link and job binaries do not. Each may be nil.
+type Extensions struct {
+	Storage    *storage.Registry // belongs to the daemon; nil: files only
+	OpenMember OpenMember        // nil: the registry is in memory
+	OpenTraces OpenTraces
+	OpenDriver OpenDriver
+}
+
 // JobManagerMain is main of a JobManager process: args are its flags, environ its environment; checkpoints opens the folders
 // of checkpoints, nil: files only; open opens its part of the registry, nil: in memory; traces starts reporters of traces, nil: there
 // are none. It returns the exit code.
 func JobManagerMain(args, environ []string, stderr io.Writer, checkpoints *storage.Registry, open OpenMember, traces OpenTraces) int {
+	return Extensions{Storage: checkpoints, OpenMember: open, OpenTraces: traces}.JobManagerMain(args, environ, stderr)
+}
+
+// JobManagerMain is the function of that name, with these extensions.
+func (x Extensions) JobManagerMain(args, environ []string, stderr io.Writer) int {
 	return runProcess("jobmanager", args, environ, stderr, conf.WebLogPath, func(c *conf.Config, log *slog.Logger) (component, error) {
-		m, err := StartJobManager(c, log, checkpoints, open)
+		m, err := x.StartJobManager(c, log)
 		if err != nil {
 			return nil, err
 		}
-		if err := m.trace(c, traces); err != nil {
+		if err := m.trace(c, x.OpenTraces); err != nil {
 			return nil, errors.Join(err, m.Close(context.Background()))
 		}
 		return m, nil
@@ -65,8 +78,13 @@ func JobManagerMain(args, environ []string, stderr io.Writer, checkpoints *stora
 
 // TaskManagerMain is main of a TaskManager process.
 func TaskManagerMain(args, environ []string, stderr io.Writer) int {
+	return Extensions{}.TaskManagerMain(args, environ, stderr)
+}
+
+// TaskManagerMain is the function of that name, with these extensions.
+func (x Extensions) TaskManagerMain(args, environ []string, stderr io.Writer) int {
 	return runProcess("taskmanager", args, environ, stderr, conf.TaskManagerLogPath, func(c *conf.Config, log *slog.Logger) (component, error) {
-		return startTaskManager(c, log, true)
+		return startTaskManager(c, log, x.Storage, true)
 	})
 }
 

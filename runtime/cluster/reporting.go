@@ -77,7 +77,7 @@ func startReporting(c *conf.Config, bindHost, host string, log *slog.Logger, int
 		r.registry.Add(p)
 	}
 	var err error
-	if r.service, r.query, err = startMetrics(bindHost, host, log, internal, r.registry); err != nil {
+	if r.service, r.query, err = startMetrics(c, bindHost, host, log, internal, r.registry); err != nil {
 		return nil, err
 	}
 	for _, rep := range c.MetricReporters() {

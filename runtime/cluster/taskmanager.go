@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -23,6 +24,7 @@ import (
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/rpc/wire"
 	"github.com/flink-go/flink-go/runtime/blob"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/dispatcher"
 	"github.com/flink-go/flink-go/runtime/metrics"
 	"github.com/flink-go/flink-go/runtime/registry"
@@ -43,6 +45,10 @@ type TaskManager struct {
 	executor *taskexecutor.TaskExecutor
 	tasks    atomic.Pointer[taskexecutor.TaskExecutor] // executor, for the goroutines that answer metric queries
 
+	probes    *probes
+	storage   *storage.Registry
+	endSearch func() // ends followStoredLeader; may be nil
+
 	ownProcess bool
 
 	closing sync.Once
@@ -52,11 +58,11 @@ type TaskManager struct {
 // StartTaskManager starts a TaskManager with the configuration c and returns when it is registering at its
 // JobManager.
 func StartTaskManager(c *conf.Config, log *slog.Logger) (*TaskManager, error) {
-	return startTaskManager(c, log, false)
+	return startTaskManager(c, log, nil, false)
 }
 
 // startTaskManager takes whether the process is the TaskManager's alone.
-func startTaskManager(c *conf.Config, log *slog.Logger, ownProcess bool) (*TaskManager, error) {
+func startTaskManager(c *conf.Config, log *slog.Logger, schemes *storage.Registry, ownProcess bool) (*TaskManager, error) {
 	if err := c.CheckListeners(conf.TaskManagerBindHost); err != nil {
 		return nil, err
 	}
@@ -71,7 +77,7 @@ func startTaskManager(c *conf.Config, log *slog.Logger, ownProcess bool) (*TaskM
 		log.Warn("each job needs a data port of its own, so fewer jobs than slots can run here; set a wider range",
 			"key", conf.TaskManagerDataBindPort.Key, "ports", ports, "slots", slots)
 	}
-	m := &TaskManager{ownProcess: ownProcess}
+	m := &TaskManager{storage: schemes, ownProcess: ownProcess}
 	if err := m.start(c, log); err != nil {
 		return nil, errors.Join(err, m.Close(context.Background()))
 	}
@@ -80,6 +86,10 @@ func startTaskManager(c *conf.Config, log *slog.Logger, ownProcess bool) (*TaskM
 
 func (m *TaskManager) start(c *conf.Config, log *slog.Logger) error {
 	bindHost, jobManagers := conf.TaskManagerBindHost.Get(c), jobManagerAddresses(c)
+	var err error
+	if m.probes, err = startProbes(c, conf.TaskManagerProbePort, bindHost, m.health); err != nil {
+		return err
+	}
 	host, err := announcedHost(c, jobManagers, log)
 	if err != nil {
 		return err
@@ -93,11 +103,17 @@ func (m *TaskManager) start(c *conf.Config, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	l, err := listen(bindHost, conf.TaskManagerRPCPort.Get(c), conf.TaskManagerRPCPort.Key)
+	ports, outerPort := conf.TaskManagerRPCPort.Get(c), 0
+	if bind, set := conf.TaskManagerRPCBindPort.Lookup(c); set {
+		ports, outerPort = onePort(bind), ports[0].From
+	}
+	l, err := listen(bindHost, ports, conf.TaskManagerRPCPort.Key)
 	if err != nil {
 		return err
 	}
-	m.service = wire.NewService(l, wire.Options{Address: advertised(l, host), Certificates: certificates, Log: log})
+	m.service = wire.NewService(l, wire.Options{
+		Address: atPort(advertised(l, host), outerPort), Certificates: certificates, Log: log,
+	})
 	address := m.service.Address()
 	name, set := conf.TaskManagerResourceID.Lookup(c)
 	if !set {
@@ -121,12 +137,22 @@ func (m *TaskManager) start(c *conf.Config, log *slog.Logger) error {
 	cfg.Resource = core.ResourceID(name)
 	cfg.Host = address
 	cfg.DataHost, _, _ = net.SplitHostPort(address)
+	if bind := conf.TaskManagerDataBindPort.Get(c).All(); len(bind) == 1 && bind[0] != 0 {
+		cfg.DataPort = conf.TaskManagerDataPort.Get(c)
+	}
+	cfg.HandOffTimeout = conf.TaskManagerHandOffTimeout.Get(c)
 	cfg.Hardware = hardware()
 	cfg.Memory = int64(conf.TaskManagerMemoryProcessSize.Get(c))
 	cfg.MetricsAddress = m.reports.service.Address()
 	cfg.Service = m.service
 	m.leaders = registry.NewRetrieval(m.service, jobManagers, log)
-	cfg.Registry = registry.NewClient(m.service, jobManagers...)
+	client := registry.NewClient(m.service, jobManagers...)
+	cfg.Registry = client
+	if c.RecoversFromStorage() {
+		if m.endSearch, err = followStoredLeader(c, m.storage, m.leaders, client, log); err != nil {
+			return err
+		}
+	}
 	cfg.ResourceManagers = func() []rpc.Address {
 		at, _ := m.leader(resourcemanager.EndpointName)
 		if at.Server != "" {
@@ -283,12 +309,18 @@ func (m *TaskManager) launcher(c *conf.Config, cfg taskexecutor.Config, log *slo
 	if cfg.Memory > 0 {
 		perSlot = cfg.Memory / int64(cfg.Slots)
 	}
+	var stdout, stderr io.Writer
+	if conf.TaskManagerForwardOutput.Get(c) {
+		stdout, stderr = os.Stdout, os.Stderr
+	}
 	return process.New(process.Config{
 		Fetch: func(ctx context.Context, from rpc.BlobGateway, key core.BlobKey) (string, error) {
 			return cache.Fetch(ctx, from, key, programs)
 		},
 		Dir:           work,
 		LogDir:        cfg.LogDir,
+		Stdout:        stdout,
+		Stderr:        stderr,
 		MemoryPerSlot: perSlot,
 		SlotsTotal:    cfg.Slots,
 		Sandbox:       conf.WorkerSandbox.Get(c),
@@ -347,10 +379,13 @@ func (m *TaskManager) close(ctx context.Context) error {
 	if m.workers != nil {
 		errs = append(errs, m.workers.Close())
 	}
+	if m.endSearch != nil {
+		m.endSearch()
+	}
 	if m.leaders != nil {
 		m.leaders.Close()
 	}
-	errs = append(errs, m.reports.close())
+	errs = append(errs, m.reports.close(), m.probes.close(), m.storage.Close())
 	if m.service != nil {
 		errs = append(errs, m.service.Close())
 	}

@@ -70,6 +70,9 @@ func (c *Client) unanswered(address string) {
 	}
 }
 
+// Prefer makes a leader that was found by other means the one that is asked.
+func (c *Client) Prefer(leader *pb.RegistryLeader) { c.heard(leader) }
+
 // heard makes the leader the one that is asked.
 func (c *Client) heard(leader *pb.RegistryLeader) {
 	a := leader.GetRpcAddress()

@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -89,6 +90,13 @@ func (r *Retrieval) Addresses() []string {
 	}
 	slices.Sort(all)
 	return all
+}
+
+// Also asks the member at an address that was found by other means, until a leader names the members.
+func (r *Retrieval) Also(address string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ask(append(slices.Collect(maps.Keys(r.sources)), address))
 }
 
 // Close ends all questions and waits for them.

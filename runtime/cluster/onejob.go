@@ -1,0 +1,136 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/internal/retry"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/driver"
+	"github.com/flink-go/flink-go/runtime/registry"
+	"github.com/flink-go/flink-go/scheduler"
+)
+
+const (
+	// linger is how long a cluster outlives its job, for clients that wait for the result or a savepoint.
+	linger = 10 * time.Second
+	// cleanUpPatience is how long its end waits for the deletion of what the job does not retain.
+	cleanUpPatience = 10 * time.Second
+)
+
+// endsWithJob tells whether the configuration makes this a cluster for one job. Unlike the lifeline of a local per-job
+// cluster, that holds for every JobManager that takes over.
+func endsWithJob(c *conf.Config) bool {
+	launched := conf.ResourceManagerDriver.Get(c) != "standalone" || conf.ApplicationProgram.Get(c) != ""
+	return launched && conf.ExecutionShutdownOnApplicationFinish.Get(c)
+}
+
+// superviseJob submits the application and ends the cluster with its job, as configured, until the session ends.
+func (m *JobManager) superviseJob(ctx context.Context, c *conf.Config, ctl *control, epoch int64) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var running sync.WaitGroup
+	ctl.endWork = func() {
+		cancel()
+		running.Wait()
+	}
+	running.Go(func() {
+		select {
+		case <-m.up:
+		case <-ctx.Done():
+			return
+		}
+		var err error
+		if conf.ApplicationProgram.Get(c) != "" {
+			err = m.submitApplication(ctx, c, epoch)
+		}
+		if err == nil && endsWithJob(c) {
+			if err = awaitNoJob(ctx, m.member, conf.ClusterLaunchTimeout.Get(c)); err == nil {
+				_, err = ctl.dispatcher.ShutDownCluster(ctx, &pb.ShutDownClusterRequest{})
+			}
+		}
+		if err != nil && ctx.Err() == nil && core.KindOf(err) != core.Fenced {
+			m.finish(err)
+		}
+	})
+}
+
+func readAll(ctx context.Context, r registry.Registry, kind pb.RegistryKind) ([]*pb.RegistryEntry, int64, error) {
+	return r.Read(ctx, &pb.ReadEntriesRequest{Kind: kind})
+}
+
+// awaitNoJob returns when there has been no job for linger, or for patience if there never was one.
+func awaitNoJob(ctx context.Context, r registry.Registry, patience time.Duration) error {
+	for {
+		jobs, revision, err := readAll(ctx, r, pb.RegistryKind_REGISTRY_KIND_JOB)
+		if err != nil {
+			return err
+		}
+		results, _, err := readAll(ctx, r, pb.RegistryKind_REGISTRY_KIND_RESULT)
+		if err != nil {
+			return err
+		}
+		if len(jobs)+len(results) > 0 {
+			patience = linger
+		}
+		began := time.Now()
+		changes, err := r.Watch(ctx, &pb.WatchEntriesRequest{
+			Kind: pb.RegistryKind_REGISTRY_KIND_JOB, After: revision, WaitMillis: min(patience, linger).Milliseconds(),
+		})
+		if err != nil {
+			return err
+		}
+		if len(jobs) > 0 || len(changes.GetEntries()) > 0 || changes.GetCompacted() {
+			continue
+		}
+		if patience -= time.Since(began); patience <= time.Millisecond {
+			return nil
+		}
+	}
+}
+
+// jobOutcome tells how the cluster's job has ended, once it has cleaned up.
+func (m *JobManager) jobOutcome(ctx context.Context) driver.Outcome {
+	ctx, cancel := context.WithTimeout(ctx, cleanUpPatience)
+	defer cancel()
+	for {
+		outcome, cleaned, err := readOutcome(ctx, m.member)
+		if err != nil {
+			return driver.Outcome{Status: core.JobFailed, Message: "the job's result is not known: " + err.Error()}
+		}
+		if cleaned || retry.Sleep(ctx, endPoll) != nil {
+			return outcome
+		}
+	}
+}
+
+func readOutcome(ctx context.Context, r registry.Registry) (outcome driver.Outcome, cleaned bool, err error) {
+	jobs, _, err := readAll(ctx, r, pb.RegistryKind_REGISTRY_KIND_JOB)
+	if err != nil || len(jobs) > 0 {
+		return driver.Outcome{Status: core.JobCanceled, Message: "the cluster was stopped while its job ran"}, true, err
+	}
+	results, _, err := readAll(ctx, r, pb.RegistryKind_REGISTRY_KIND_RESULT)
+	if err != nil || len(results) == 0 {
+		return driver.Outcome{Status: core.JobFailed, Message: "the cluster has received no job"}, true, err
+	}
+	latest := slices.MaxFunc(results, func(a, b *pb.RegistryEntry) int { return int(a.GetCreated() - b.GetCreated()) })
+	var result pb.RegisteredResult
+	if err := registry.Decode(latest, &result); err != nil {
+		return outcome, false, err
+	}
+	var job scheduler.ArchivedJob
+	if err := json.Unmarshal(result.GetJob(), &job); err != nil {
+		return outcome, false, err
+	}
+	outcome = driver.Outcome{Status: job.Status, Message: fmt.Sprintf("job %s is %s", job.ID, job.Status)}
+	if job.Status == core.JobFailed && job.Failure != nil {
+		outcome.Message += ": " + clip.Text(job.Failure.Message, 4<<10)
+	}
+	return outcome, result.GetCleaned(), nil
+}
