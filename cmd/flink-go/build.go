@@ -27,6 +27,9 @@ func (p *program) build(ctx context.Context, to platform, errOut io.Writer) (str
 	if p.binary != "" {
 		return p.binary, nil
 	}
+	if out := p.built[to]; out != "" {
+		return out, nil
+	}
 	source, err := filepath.Abs(filepath.Join(p.dir, p.target))
 	if err != nil {
 		return "", err
@@ -53,6 +56,10 @@ func (p *program) build(ctx context.Context, to platform, errOut io.Writer) (str
 		_, _ = errOut.Write(messages.Bytes())
 		return "", fmt.Errorf("the program at %s does not build for %s: %w", filepath.Join(p.dir, p.target), to.name, err)
 	}
+	if p.built == nil {
+		p.built = map[platform]string{}
+	}
+	p.built[to] = out
 	return out, nil
 }
 

@@ -24,7 +24,7 @@ import (
 func newCluster(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "cluster",
-		Short:   "Manage a session cluster on this machine",
+		Short:   "Manage a session cluster on this machine, Kubernetes or YARN",
 		Example: "  flink-go cluster start --taskmanagers 2 --slots 4",
 		Args:    unknownVerb,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -40,10 +40,11 @@ func newClusterStart(a *app) *cobra.Command {
 	var jobManagers, taskManagers, slots int
 	var asJSON bool
 	c := &cobra.Command{
-		Use:     "start",
-		Short:   "Start a JobManager and TaskManagers in the background",
-		Example: "  flink-go cluster start --taskmanagers 2 --slots 4\n  flink-go cluster start --jobmanagers 3     # with high availability",
-		Args:    noArgs,
+		Use:   "start",
+		Short: "Start a JobManager and TaskManagers in the background",
+		Example: "  flink-go cluster start --taskmanagers 2 --slots 4\n  flink-go cluster start --jobmanagers 3     # with high availability\n" +
+			"  flink-go cluster start -t kubernetes-session",
+		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			switch {
 			case jobManagers < 1 || jobManagers > 9:
@@ -54,6 +55,16 @@ func newClusterStart(a *app) *cobra.Command {
 				return usage("--taskmanagers %d: expected 0 to 1000", taskManagers)
 			case c.Flags().Changed("slots") && (slots < 1 || slots > 32768):
 				return usage("--slots %d: expected 1 to 32768", slots)
+			}
+			switch t, err := a.hostedTarget(); {
+			case err != nil:
+				return err
+			case t != "" && jobManagers != 1:
+				return usage("--jobmanagers %d: -t %s runs one JobManager, and replaces it if it fails", jobManagers, t)
+			case t != "" && !c.Flags().Changed("taskmanagers"):
+				return a.hostedStart(c.Context(), t, 0, slots, asJSON)
+			case t != "":
+				return a.hostedStart(c.Context(), t, taskManagers, slots, asJSON)
 			}
 			return a.clusterStart(c.Context(), jobManagers, taskManagers, slots, asJSON)
 		},
@@ -219,10 +230,15 @@ func newClusterStatus(a *app) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:     "status",
-		Short:   "Print the processes and slots of the local cluster; exit with 1 if it is not running",
+		Short:   "Print the processes and slots of the cluster; exit with 1 if it is not running",
 		Example: "  flink-go cluster status --json",
 		Args:    noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if t, err := a.hostedTarget(); err != nil {
+				return err
+			} else if t != "" {
+				return a.hostedStatus(c.Context(), t, asJSON)
+			}
 			cf, err := a.config()
 			if err != nil {
 				return err

@@ -31,7 +31,7 @@ func newClusterStop(a *app) *cobra.Command {
 	var asJSON, savepoint bool
 	c := &cobra.Command{
 		Use:     "stop [--savepoint [directory]]",
-		Short:   "Stop the local cluster and its jobs",
+		Short:   "Stop the cluster and its jobs",
 		Example: "  flink-go cluster stop\n  flink-go cluster stop --savepoint /save",
 		Long: `Stops the cluster that "cluster start" started, and prints how to resume each job that was running.
 
@@ -46,6 +46,11 @@ in ./savepoints. If a savepoint fails, the cluster keeps running.`,
 			}
 			if err != nil {
 				return err
+			}
+			if t, err := a.hostedTarget(); err != nil {
+				return err
+			} else if t != "" {
+				return a.hostedStop(c.Context(), t, savepoint, target, asJSON)
 			}
 			return a.clusterStop(c.Context(), savepoint, target, asJSON)
 		},
@@ -66,6 +71,12 @@ type endedJob struct {
 	stopped    bool   // with a savepoint
 }
 
+// stopped is what cluster stop says in JSON.
+type stopped struct {
+	Stopped bool       `json:"stopped"`
+	Jobs    []endedJob `json:"jobs,omitempty"`
+}
+
 func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, asJSON bool) error {
 	c, err := a.config()
 	if err != nil {
@@ -74,7 +85,7 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 	var jobs []endedJob
 	var ending *cluster.Local // a cluster that was told to shut down, and may exit before it is signaled
 	if l, err := cluster.FindLocal(c); err == nil && l.JobManagersRun() > 0 {
-		if jobs, err = a.endJobs(ctx, c, l, savepoint, target); err != nil {
+		if jobs, err = a.endJobs(ctx, c, l.REST(), savepoint, target); err != nil {
 			return err
 		}
 		ending = a.endForGood(ctx, c, l)
@@ -94,10 +105,7 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 	a.findNewerCheckpoints(ctx, jobs)
 	switch {
 	case asJSON:
-		return printJSON(a.out, struct {
-			Stopped bool       `json:"stopped"`
-			Jobs    []endedJob `json:"jobs,omitempty"`
-		}{!gone, jobs})
+		return printJSON(a.out, stopped{!gone, jobs})
 	case gone && l == nil:
 		a.say("No cluster to stop on this machine.")
 	case gone:
@@ -115,10 +123,10 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 // endJobs lists the running jobs, and stops them with savepoints if asked to. Without savepoints, a cluster that does
 // not answer is no error: it must still be stopped.
 func (a *app) endJobs(
-	ctx context.Context, c *conf.Config, l *cluster.Local, savepoint bool, target string,
+	ctx context.Context, c *conf.Config, address string, savepoint bool, target string,
 ) ([]endedJob, error) {
 	var jobs []endedJob
-	client, err := a.connect(c, l.REST())
+	client, err := a.connect(c, address)
 	if err == nil {
 		defer client.Close()
 		jobs, err = runningJobs(ctx, client)

@@ -3,8 +3,10 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/flink-go/flink-go/cmd/internal/engines"
 	"github.com/flink-go/flink-go/cmd/internal/members"
 	"github.com/flink-go/flink-go/cmd/internal/tracing"
+	"github.com/flink-go/flink-go/internal/deploy"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage/all"
 	"github.com/flink-go/flink-go/runtime/cluster"
 )
@@ -16,7 +18,11 @@ func newJobManager(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "jobmanager", Short: "Run a JobManager in the foreground", Hidden: true, DisableFlagParsing: true,
 		RunE: func(_ *cobra.Command, args []string) error {
-			return codeOf(cluster.JobManagerMain(args, a.environ, a.err, all.Registry(), members.Open, tracing.Open))
+			return codeOf(deploy.Main(args, a.err, func(args []string) int {
+				return cluster.Extensions{
+					Storage: all.Registry(), OpenMember: members.Open, OpenTraces: tracing.Open, OpenDriver: engines.OpenDriver,
+				}.JobManagerMain(args, a.environ, a.err)
+			}))
 		},
 	}
 }
@@ -25,7 +31,9 @@ func newTaskManager(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "taskmanager", Short: "Run a TaskManager in the foreground", Hidden: true, DisableFlagParsing: true,
 		RunE: func(_ *cobra.Command, args []string) error {
-			return codeOf(cluster.TaskManagerMain(args, a.environ, a.err))
+			return codeOf(deploy.Main(args, a.err, func(args []string) int {
+				return cluster.Extensions{Storage: all.Registry()}.TaskManagerMain(args, a.environ, a.err)
+			}))
 		},
 	}
 }

@@ -24,9 +24,14 @@ func newDashboard(a *app) *cobra.Command {
 				return err
 			}
 			if asJSON {
-				return printJSON(a.out, map[string]string{"url": url})
+				err = printJSON(a.out, map[string]string{"url": url})
+			} else {
+				_, err = fmt.Fprintln(a.out, url)
 			}
-			_, err = fmt.Fprintln(a.out, url)
+			if err == nil && a.hosted != nil {
+				_, _ = fmt.Fprintln(a.err, "Forwarding this address to the cluster until interrupted.")
+				<-c.Context().Done()
+			}
 			return err
 		},
 	}

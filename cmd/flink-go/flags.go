@@ -54,9 +54,9 @@ func gnuFlags(args []string) []string {
 // takesValue tells whether the argument after a flag is its value.
 func takesValue(verb, flag string) bool {
 	switch flag {
-	case "-m", "--jobmanager", "-D", "--define", "--configDir":
+	case "-m", "--jobmanager", "-D", "--define", "--configDir", "-t", "--target":
 		return true
-	case "-p", "--parallelism", "-c", "--class", "-t", "--target", "-s", "--fromSavepoint", "--claimMode", "--restoreMode":
+	case "-p", "--parallelism", "-c", "--class", "-s", "--fromSavepoint", "--claimMode", "--restoreMode":
 		return verb == "run" || verb == "info" || verb == "rescale" || verb == "stop" && flag == "-p"
 	case "--savepointPath", "--type", "--dispose", "--from", "--env":
 		return true

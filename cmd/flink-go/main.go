@@ -12,6 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/flink-go/flink-go/cmd/internal/engines"
+	"github.com/flink-go/flink-go/internal/deploy"
+	"github.com/flink-go/flink-go/internal/launch"
 )
 
 // Exit codes.
@@ -30,9 +34,14 @@ func mainCode(args []string, in io.Reader, out, errOut io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)
-	root := newRoot(&app{in: in, out: out, err: errOut, environ: os.Environ()})
+	a := &app{in: in, out: out, err: errOut, environ: os.Environ(), engines: engines.All()}
+	return a.execute(ctx, args)
+}
+
+func (a *app) execute(ctx context.Context, args []string) int {
+	root := newRoot(a)
 	root.SetArgs(gnuFlags(args))
-	return exitCode(ctx, root.ExecuteContext(ctx), errOut)
+	return exitCode(ctx, a.release(ctx, root.ExecuteContext(ctx)), a.err)
 }
 
 // app is what the verbs have in common: where they read and write, and the flags that all of them take.
@@ -45,6 +54,11 @@ type app struct {
 	jobmanager string   // -m
 	defines    []string // -D
 	configDir  string   // --configDir
+	target     string   // -t
+
+	engines  map[string]deploy.Engine
+	hosted   *launch.Cluster // the cluster on Kubernetes or YARN that jobmanager leads to; nil: none
+	notFound error           // why there is none although -t names one
 }
 
 // usageError is a mistake in the command line.
@@ -80,12 +94,17 @@ func exitCode(ctx context.Context, err error, errOut io.Writer) int {
 
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
-		Use:               "flink-go",
-		Short:             "Run stream processing jobs and manage their clusters",
-		SilenceErrors:     true,
-		SilenceUsage:      true,
-		Args:              unknownVerb,
-		PersistentPreRunE: noEmptyFlag,
+		Use:           "flink-go",
+		Short:         "Run stream processing jobs and manage their clusters",
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		Args:          unknownVerb,
+		PersistentPreRunE: func(c *cobra.Command, args []string) error {
+			if err := noEmptyFlag(c, args); err != nil {
+				return err
+			}
+			return a.findCluster(c)
+		},
 		RunE: func(c *cobra.Command, _ []string) error {
 			_ = c.Usage()
 			return usage("Please specify an action.")
@@ -98,6 +117,7 @@ func newRoot(a *app) *cobra.Command {
 	f.StringVarP(&a.jobmanager, "jobmanager", "m", "", "REST address of the JobManager: host:port or a URL; separate several by commas")
 	f.StringArrayVarP(&a.defines, "define", "D", nil, "configuration `key=value`, repeatable; overrides the environment and the file")
 	f.StringVar(&a.configDir, "configDir", "", "directory with config.yaml or flink-conf.yaml (default: $FLINK_CONF_DIR)")
+	f.StringVarP(&a.target, "target", "t", "", "deployment `mode`: "+strings.Join(targets(), ", "))
 	root.SetFlagErrorFunc(flagError)
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.Version = versionText()

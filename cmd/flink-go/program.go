@@ -19,6 +19,7 @@ type program struct {
 	binary      string // absolute; "" for source
 	dir, target string // the directory that go build runs in, and its argument
 	temporary   []string
+	built       map[platform]string
 }
 
 // findProgram checks a program that is given as a package directory, a .go file or a binary. pick chooses a package

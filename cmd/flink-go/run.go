@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,7 +31,6 @@ type runFlags struct {
 	tied        bool // -sae
 	parallelism string
 	pick        string
-	target      string
 	env         []string // --env
 
 	savepoint        string // -s
@@ -46,7 +46,8 @@ func newRun(a *app) *cobra.Command {
 		Example: "  flink-go run -d -p 4 --env API_TOKEN . --input clicks/\n" +
 			"  flink-go run -s /save/savepoint-5b0c1a-0123456789ab ./clicks",
 		Long: `-t selects the deployment mode: remote (a session cluster, the default), per-job (a cluster that ends with the
-job) or local (embedded in the program's process). Source is built for the cluster's platform.
+job), local (embedded in the program's process), or a session or per-job cluster on Kubernetes or YARN. Source is
+built for the cluster's platform.
 
 Workers see only the environment variables named with --env.`,
 		RunE: func(c *cobra.Command, args []string) error { return a.run(c.Context(), f, args) },
@@ -55,7 +56,6 @@ Workers see only the environment variables named with --env.`,
 	fl.SetInterspersed(false) // what follows the program is the program's
 	fl.BoolVarP(&f.detached, "detached", "d", false, "return when the job is submitted")
 	fl.BoolVar(&f.tied, "shutdownOnAttachedExit", false, "cancel the job when this command exits (also -sae)")
-	fl.StringVarP(&f.target, "target", "t", "", "deployment mode: remote, per-job or local")
 	f.addRestore(fl)
 	f.addShaping(c)
 	a.tells(c)
@@ -118,7 +118,7 @@ func (a *app) run(ctx context.Context, f runFlags, args []string) error {
 	for _, w := range c.Warnings() {
 		_, _ = fmt.Fprintln(a.err, "warning:", w)
 	}
-	target, err := targetOf(f, a, c)
+	target, err := a.targetOf(c)
 	if err != nil {
 		return err
 	}
@@ -130,12 +130,17 @@ func (a *app) run(ctx context.Context, f runFlags, args []string) error {
 		return err
 	}
 	defer p.cleanup()
+	if target.engine() != "" {
+		settings = jobSettings(settings)
+	}
 	environ, err := a.programEnviron(settings, f.env)
 	if err != nil {
 		return err
 	}
 	ch := child{args: args[1:], app: a, environ: environ}
 	switch {
+	case target.engine() != "":
+		return a.runHosted(ctx, c, target, &p, ch, f.detached)
 	case target == "remote":
 		return a.runRemote(ctx, c, &p, ch, f.detached)
 	case target == "local" && f.detached:
@@ -174,28 +179,6 @@ func (a *app) settings(f runFlags) ([]string, error) {
 	}
 	restore, err := f.restore()
 	return append(all, restore...), err
-}
-
-func targetOf(f runFlags, a *app, c *conf.Config) (string, error) {
-	target, given := f.target, f.target
-	if target == "" {
-		target = conf.ExecutionTarget.Get(c)
-	}
-	switch target {
-	case "":
-		return "remote", nil
-	case "remote", "local", "per-job":
-		if target != "remote" && a.jobmanager != "" && given != "" {
-			return "", usage("-m does not go with -t %s", target)
-		}
-		return target, nil
-	default:
-		text := fmt.Sprintf("unknown target %q: want remote, per-job or local", target)
-		if best := nearest(target, []string{"remote", "per-job", "local"}); best != "" {
-			text += fmt.Sprintf("; did you mean %q?", best)
-		}
-		return "", usage("%s", text)
-	}
 }
 
 // programEnviron is the environment of a program with these settings and --env flags.
@@ -278,10 +261,11 @@ type child struct {
 	app     *app
 	job     core.JobID // zero: it runs by itself
 	rest    string     // address of a cluster of the job's own that outlives this command, else ""
+	cluster string     // id of a cluster on Kubernetes or YARN, else ""
 }
 
 func (ch *child) submitTo(address string, detached bool) {
-	ch.job = core.NewJobID()
+	ch.job = cmp.Or(ch.job, core.NewJobID())
 	ch.environ = append(ch.environ, "FLINKGO_ROLE=submit", "FLINKGO_REST="+address, "FLINKGO_JOB_ID="+ch.job.String())
 	if detached {
 		ch.environ = append(ch.environ, "FLINKGO_DETACHED=1")
@@ -328,7 +312,7 @@ func (ch *child) run() error {
 			if !wroteTo(began) {
 				return errNoExecute(ch.path)
 			}
-			return ch.app.outcome(outcome{Job: ch.job, REST: ch.rest})
+			return ch.app.outcome(outcome{Job: ch.job, REST: ch.rest, Cluster: ch.cluster})
 		}
 	}
 }

@@ -6,12 +6,18 @@ package main
 import (
 	"os"
 
+	"github.com/flink-go/flink-go/cmd/internal/engines"
 	"github.com/flink-go/flink-go/cmd/internal/members"
 	"github.com/flink-go/flink-go/cmd/internal/tracing"
+	"github.com/flink-go/flink-go/internal/deploy"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage/all"
 	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
 func main() {
-	os.Exit(cluster.JobManagerMain(os.Args[1:], os.Environ(), os.Stderr, all.Registry(), members.Open, tracing.Open))
+	os.Exit(deploy.Main(os.Args[1:], os.Stderr, func(args []string) int {
+		return cluster.Extensions{
+			Storage: all.Registry(), OpenMember: members.Open, OpenTraces: tracing.Open, OpenDriver: engines.OpenDriver,
+		}.JobManagerMain(args, os.Environ(), os.Stderr)
+	}))
 }

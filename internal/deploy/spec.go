@@ -119,6 +119,9 @@ func secure(c *conf.Config, hosts []string, jm, tm, client bundle) error {
 			return err
 		}
 		b.Settings[conf.SSLInternalEnabled.Key] = "true"
+		if _, set := conf.NettyConnectorSSLEnabled.Lookup(c); !set {
+			b.Settings[conf.NettyConnectorSSLEnabled.Key] = "true"
+		}
 		b.Files[conf.SSLInternalKeystore.Key], b.Files[conf.SSLRestKeystore.Key] = key, key
 		b.Files[conf.SSLInternalTruststore.Key] = authority.Certificate()
 	}
