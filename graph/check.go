@@ -35,10 +35,10 @@ type Faults []Fault
 
 func (f Faults) Error() string {
 	if len(f) == 1 {
-		return "the program has a fault: " + f[0].String()
+		return "the program has a validation error: " + f[0].String()
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "the program has %d faults:", len(f))
+	fmt.Fprintf(&b, "the program has %d validation errors:", len(f))
 	for _, x := range f {
 		b.WriteString("\n  ")
 		b.WriteString(x.String())

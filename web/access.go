@@ -73,14 +73,14 @@ func ParseTokens(text string) ([]Token, error) {
 		// The token itself is not for an error.
 		switch {
 		case len(f) > 3 || t.Role == 0:
-			return nil, core.E("read REST tokens", core.Invalid, "", fmt.Errorf("line %d: want a token, or one of view, submit, admin, perhaps a name, and a token", n))
+			return nil, core.E("read REST tokens", core.Invalid, "", fmt.Errorf("line %d: expected a token, or a role (view, submit or admin), an optional name and a token", n))
 		case len(t.Text) < leastToken:
 			return nil, core.E("read REST tokens", core.Invalid, "", fmt.Errorf("line %d: a token of less than %d characters can be guessed", n, leastToken))
 		}
 		all = append(all, t)
 	}
 	if len(all) == 0 {
-		return nil, core.E("read REST tokens", core.Invalid, "", errors.New("there is no token in it"))
+		return nil, core.E("read REST tokens", core.Invalid, "", errors.New("the file contains no token"))
 	}
 	return all, nil
 }
@@ -219,7 +219,7 @@ func (a *access) newLink(t Token) (string, error) {
 		}
 	}
 	if len(a.links) >= maxLinks {
-		return "", status(http.StatusTooManyRequests, "there are %d links that nobody has used yet: try again in %s", maxLinks, linkTime)
+		return "", status(http.StatusTooManyRequests, "%d login links are still unused: try again in %s", maxLinks, linkTime)
 	}
 	code := rand.Text()
 	a.links[code] = link{t, a.now().Add(linkTime)}

@@ -15,11 +15,11 @@ func TestParseTokens(t *testing.T) {
 		t.Errorf("%+v, %v", tokens, err)
 	}
 	for text, want := range map[string]string{
-		"":                                 "there is no token",
+		"":                                 "contains no token",
 		"short":                            "line 1: a token of less than 16 characters",
-		"\nroot 0123456789abcdef":          "line 2: want a token, or one of view, submit, admin",
-		"view a b 0123456789abcdef":        "line 1: want",
-		"view grafana 0123456789abcdef x#": "line 1: want",
+		"\nroot 0123456789abcdef":          "line 2: expected a token, or a role (view, submit or admin)",
+		"view a b 0123456789abcdef":        "line 1: expected",
+		"view grafana 0123456789abcdef x#": "line 1: expected",
 	} {
 		if _, err := ParseTokens(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "abcdef") {
 			t.Errorf("%q: %v, want %q", text, err, want)

@@ -254,7 +254,7 @@ func TestB25_Multipart(t *testing.T) {
 	})
 	t.Run("cut", func(t *testing.T) {
 		b := newForm().add("jarfile", "a.jar", octets, strings.Repeat("x", 1000))
-		f.send("POST", "/jars/upload", b.String()[:500], "Content-Type", b.w.FormDataContentType()).wantError(t, 400, "cut or malformed")
+		f.send("POST", "/jars/upload", b.String()[:500], "Content-Type", b.w.FormDataContentType()).wantError(t, 400, "truncated or malformed")
 	})
 	t.Run("connection lost", func(t *testing.T) {
 		var d net.Dialer
@@ -397,7 +397,7 @@ func TestB28_LogFiles(t *testing.T) {
 func TestB30_ManyMetrics(t *testing.T) {
 	f := newFixture(t)
 	path := "/jobs/" + runningID.String() + "/vertices/" + sinkID.String() + "/metrics?get="
-	f.send("GET", path+strings.Repeat("a,", 1001), "").wantError(t, 400, "at most 1000")
+	f.send("GET", path+strings.Repeat("a,", 1001), "").wantError(t, 400, "the limit is 1000")
 	f.send("GET", path+"0.numRecordsIn&agg=x", "")
 	f.send("GET", strings.Replace(path, "/metrics", "/subtasks/metrics", 1)+"numRecordsIn&agg=median", "").wantError(t, 400, "agg")
 	f.send("GET", strings.Replace(path, "/metrics", "/subtasks/metrics", 1)+"numRecordsIn&subtasks=3-1", "").wantError(t, 400, "subtasks")
@@ -451,7 +451,7 @@ func TestB31_WrongJob(t *testing.T) {
 		{"PATCH", "/jobs/" + runningID.String() + "/rescaling?parallelism=0", 400, "at least 1"},
 		{"PATCH", "/jobs/" + runningID.String() + "/rescaling?parallelism=x", 400, "whole number"},
 		{"PATCH", "/jobs/" + runningID.String() + "/rescaling?parallelism=99999", 400, "from 1 to 32768"},
-		{"PATCH", "/jobs/" + runningID.String() + "/rescaling?parallelism=2", 409, "runs in its own process"},
+		{"PATCH", "/jobs/" + runningID.String() + "/rescaling?parallelism=2", 409, "runs in embedded mode"},
 	} {
 		t.Run(c.method+" "+c.path, func(t *testing.T) { f.send(c.method, c.path, "{}").wantError(t, c.code, c.contains) })
 	}
@@ -464,7 +464,7 @@ func TestB31_WrongJob(t *testing.T) {
 	if r := on.send("GET", "/jobs/"+runningID.String()+"/yarn-cancel", ""); r.StatusCode != 202 {
 		t.Errorf("cancel by GET: %d %s", r.StatusCode, r.body)
 	}
-	on.send("GET", "/jobs/"+runningID.String()+"/yarn-cancel", "", "Sec-Fetch-Site", "cross-site").wantError(t, 403, "another site")
+	on.send("GET", "/jobs/"+runningID.String()+"/yarn-cancel", "", "Sec-Fetch-Site", "cross-site").wantError(t, 403, "cross-origin")
 }
 
 // TestB35_Graphs: a graph that cannot run is refused before its program is stored.

@@ -88,7 +88,7 @@ func checkBinary(r io.ReaderAt, size int64) error {
 		return nil
 	}
 	if _, err := os.Stat(linker); err != nil {
-		return fmt.Errorf("the program is linked dynamically and %s is not here; %s", show(linker), want)
+		return fmt.Errorf("the program is linked dynamically and %s is missing on this machine; %s", show(linker), want)
 	}
 	return nil
 }

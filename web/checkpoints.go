@@ -198,7 +198,7 @@ func (s *Server) trigger(ctx context.Context, q *query, id core.JobID, in *pb.Tr
 	if _, err := s.cfg.Dispatcher.TriggerCheckpoint(ctx, in); err != nil {
 		return nil, notFoundJob(id, err)
 	}
-	s.log.Info("checkpoint asked for by REST", "job", id, "kind", in.GetKind(), "trigger", in.GetTriggerId(), "from", show(q.req.RemoteAddr))
+	s.log.Info("checkpoint requested by REST", "job", id, "kind", in.GetKind(), "trigger", in.GetTriggerId(), "from", show(q.req.RemoteAddr))
 	return answer{http.StatusAccepted, rest.Triggered{ID: in.GetTriggerId()}}, nil
 }
 
@@ -217,7 +217,7 @@ func (s *Server) triggerCheckpoint(ctx context.Context, q *query) (any, error) {
 	case "FULL":
 		in.Full = true
 	case "INCREMENTAL":
-		return nil, invalid("checkpointType: INCREMENTAL cannot be asked for; expected CONFIGURED or FULL")
+		return nil, invalid("checkpointType: INCREMENTAL cannot be requested; expected CONFIGURED or FULL")
 	default:
 		return nil, invalid("checkpointType: got %q, expected CONFIGURED or FULL", show(body.Type))
 	}
@@ -237,7 +237,7 @@ func (s *Server) triggerSavepoint(ctx context.Context, q *query) (any, error) {
 		return nil, err
 	}
 	if body.CancelJob && !conf.WebCancelEnable.Get(s.cfg.Conf) {
-		return nil, status(http.StatusForbidden, "canceling by REST is switched off (%s)", conf.WebCancelEnable.Key)
+		return nil, status(http.StatusForbidden, "canceling by REST is disabled (%s)", conf.WebCancelEnable.Key)
 	}
 	in := &pb.TriggerCheckpointRequest{Kind: "savepoint", CancelJob: body.CancelJob, Directory: body.Target}
 	if in.Format, err = savepointFormat(body.Format); err != nil {
@@ -262,7 +262,7 @@ func (s *Server) triggerStop(ctx context.Context, q *query) (any, error) {
 		return nil, err
 	}
 	if !conf.WebCancelEnable.Get(s.cfg.Conf) {
-		return nil, status(http.StatusForbidden, "stopping by REST is switched off (%s)", conf.WebCancelEnable.Key)
+		return nil, status(http.StatusForbidden, "stopping by REST is disabled (%s)", conf.WebCancelEnable.Key)
 	}
 	in := &pb.TriggerCheckpointRequest{Kind: "stop", Directory: body.Target}
 	if body.Drain {

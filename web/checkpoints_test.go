@@ -119,7 +119,7 @@ func TestTriggersOfAJobThatWaits(t *testing.T) {
 		f.send("POST", "/jobs/"+runningID.String()+path, "{}").wantError(t, http.StatusConflict, "waits: 2 of 4 slots")
 	}
 	// With fewer slots it may run: that it cannot be rescaled has another reason.
-	f.send("PATCH", "/jobs/"+runningID.String()+"/rescaling?parallelism=3", "").wantError(t, http.StatusConflict, "runs in its own process")
+	f.send("PATCH", "/jobs/"+runningID.String()+"/rescaling?parallelism=3", "").wantError(t, http.StatusConflict, "runs in embedded mode")
 	if r := f.send("POST", "/jobs/"+runningID.String()+"/savepoints", fmt.Sprintf(`{"triggerId": %q}`, pendingTrigger)); r.StatusCode != http.StatusAccepted {
 		t.Errorf("repeated: %d %s", r.StatusCode, r.body)
 	}

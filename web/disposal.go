@@ -28,7 +28,7 @@ func (s *Server) disposeSavepoint(ctx context.Context, q *query) (any, error) {
 	if _, err := s.cfg.Dispatcher.DisposeSavepoint(ctx, &pb.DisposeSavepointRequest{Path: body.Path, TriggerId: id}); err != nil {
 		return nil, err
 	}
-	s.log.Info("removal of a savepoint asked for by REST", "path", show(body.Path), "trigger", id, "from", show(q.req.RemoteAddr))
+	s.log.Info("savepoint disposal requested by REST", "path", show(body.Path), "trigger", id, "from", show(q.req.RemoteAddr))
 	return rest.Triggered{ID: id}, nil
 }
 

@@ -128,7 +128,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		leader, err := f.leader(waiting)
 		if err != nil {
 			w.Header().Set("Retry-After", "1")
-			writeError(w, r, status(http.StatusServiceUnavailable, "No JobManager leads at present: %v. The request waited %v for one (%s).", err, f.wait, conf.RestAwaitLeaderTimeout.Key))
+			writeError(w, r, status(http.StatusServiceUnavailable, "No leader is elected: %v. The request waited %v for one (%s).", err, f.wait, conf.RestAwaitLeaderTimeout.Key))
 			return
 		}
 		w.Header().Set(rest.LeaderHeader, leader.Member)
@@ -142,7 +142,7 @@ func (f *forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			case <-leader.Over:
 				continue
 			case <-waiting.Done():
-				writeError(w, r, status(http.StatusServiceUnavailable, "%s passed this request to %s, but %s leads: try again", show(by), f.self, leader.Member))
+				writeError(w, r, status(http.StatusServiceUnavailable, "%s forwarded this request to %s, but the leader is %s: try again", show(by), f.self, leader.Member))
 				return
 			}
 		}
@@ -173,7 +173,7 @@ func (f *forwarder) ask(w http.ResponseWriter, r *http.Request, member, by strin
 		return
 	}
 	if by != "" { // the address of that one is this one's by now
-		writeError(w, r, status(http.StatusServiceUnavailable, "%s passed this request for %s to %s: try again", show(by), show(member), f.self))
+		writeError(w, r, status(http.StatusServiceUnavailable, "%s forwarded this request for %s to %s: try again", show(by), show(member), f.self))
 		return
 	}
 	address, err := f.address(r.Context(), member)
@@ -197,7 +197,7 @@ func (f *forwarder) refuse(w http.ResponseWriter, r *http.Request, leader Leader
 		writeError(w, r, failed)
 		return
 	}
-	writeError(w, r, status(http.StatusServiceUnavailable, "The JobManager that leads, %s at %s, did not answer: %v. Another one takes its place if it is gone; try again.", leader.Member, leader.URL, certs.Explain(failed)))
+	writeError(w, r, status(http.StatusServiceUnavailable, "The leader, %s at %s, did not answer: %v. If it has failed, a standby JobManager takes over; try again.", leader.Member, leader.URL, certs.Explain(failed)))
 }
 
 // untouched is the body of a request that is still whole after a try that has not read it. The server closes what it reads from.
@@ -215,7 +215,7 @@ func (u *untouched) Read(b []byte) (int, error) {
 // Close leaves the body open for the next try.
 func (u *untouched) Close() error { return nil }
 
-var errOver = errors.New("it leads no more")
+var errOver = errors.New("it is no longer the leader")
 
 // pass has another JobManager answer; an error means that nothing was answered yet, and sent whether that one may have the request.
 func (f *forwarder) pass(w http.ResponseWriter, r *http.Request, leader Leader) (sent bool, _ error) {

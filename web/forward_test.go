@@ -121,7 +121,7 @@ func TestFollowerGuards(t *testing.T) {
 			t.Errorf("%s: status %d, want %d: %s", name, r.StatusCode, c.code, r.body)
 		}
 	}
-	follower.send("GET", path+"/yarn-cancel", "", "Sec-Fetch-Site", "cross-site").wantError(t, 403, "another site")
+	follower.send("GET", path+"/yarn-cancel", "", "Sec-Fetch-Site", "cross-site").wantError(t, 403, "cross-origin")
 }
 
 // SEC-26: the leader's line of a request that was passed on says by whom, and for which client.
@@ -288,10 +288,10 @@ func TestNamedMember(t *testing.T) {
 				t.Errorf("%s: %d %s, want %s", path, r.StatusCode, r.body, want)
 			}
 		}
-		f.send("GET", "/jobmanager/log?member=jm9", "").wantError(t, 404, "no JobManager jm9, or it has not been up yet")
+		f.send("GET", "/jobmanager/log?member=jm9", "").wantError(t, 404, "no JobManager jm9, or it has never started")
 		f.send("GET", "/jobmanager/log?member=jm3", "").wantError(t, 503, "jm3 at http://127.0.0.1:1")
 	}
-	two.send("GET", "/jobmanager/log?member=jm4", "").wantError(t, 503, "jm2 passed this request for jm4 to jm1")
+	two.send("GET", "/jobmanager/log?member=jm4", "").wantError(t, 503, "jm2 forwarded this request for jm4 to jm1")
 }
 
 // A JobManager that is asked by its id and hangs is given up; the rest of a log that one sends may take longer.

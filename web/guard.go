@@ -39,7 +39,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 	if g.origin != "" && g.origin != "*" {
 		// An origin that cannot be trusted is no origin: leave the protection as it is and say so.
 		if err := g.cross.AddTrustedOrigin(g.origin); err != nil {
-			s.log.Warn("origin is not trusted for requests that change something", "key", conf.WebAccessControlAllowOrigin.Key, "error", err)
+			s.log.Warn("origin is not trusted for state-changing requests", "key", conf.WebAccessControlAllowOrigin.Key, "error", err)
 		}
 	}
 	return g
@@ -117,11 +117,11 @@ func (g *guard) check(r *http.Request) error {
 		return status(http.StatusForbidden, "this server is not known as %q: add the name to %s", show(r.Host), conf.RestAllowedHosts.Key)
 	}
 	if err := g.cross.Check(r); err != nil {
-		return status(http.StatusForbidden, "a page of another site may not change anything here: %v", err)
+		return status(http.StatusForbidden, "cross-origin requests may not change state: %v", err)
 	}
 	if g.origin == "" && r.Header.Get("Sec-Fetch-Dest") != "document" && ofAnotherSite(r) {
 		// It could not read the answer, but has the JobManager work for it. A link is followed.
-		return status(http.StatusForbidden, "a page of another site is not answered (%s)", conf.WebAccessControlAllowOrigin.Key)
+		return status(http.StatusForbidden, "cross-origin requests are not allowed (%s)", conf.WebAccessControlAllowOrigin.Key)
 	}
 	if r.ContentLength > g.limit {
 		return status(http.StatusRequestEntityTooLarge, "the request has %d bytes, the limit is %d (%s)", r.ContentLength, g.limit, conf.RestServerMaxContentLength.Key)
@@ -154,7 +154,7 @@ func ofAnotherSite(r *http.Request) bool {
 // sameSite refuses a GET with an effect that a browser sends for another page, by a link, too.
 func sameSite(r *http.Request) error {
 	if ofAnotherSite(r) {
-		return status(http.StatusForbidden, "a page of another site may not change anything here")
+		return status(http.StatusForbidden, "cross-origin requests may not change state")
 	}
 	return nil
 }

@@ -254,7 +254,7 @@ func (s *Server) jarRun(q *query) (rest.JarRun, error) {
 	for _, a := range run.Args {
 		size += len(a) + 1
 		if strings.ContainsRune(a, 0) {
-			return run, invalid("programArgsList: an argument contains a NUL, which no program can be given")
+			return run, invalid("programArgsList: an argument contains a NUL, which cannot be passed to a program")
 		}
 	}
 	if size > maxArgs {

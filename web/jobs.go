@@ -321,7 +321,7 @@ func (s *Server) clientHeartbeat(ctx context.Context, q *query) (any, error) {
 		return nil, err
 	}
 	if in.ExpiredTimestamp == nil {
-		return nil, invalid("request body: expiredTimestamp is missing: until when the client can be taken to be there, in milliseconds since 1970")
+		return nil, invalid("request body: expiredTimestamp is missing: the time at which the client's heartbeat expires, in milliseconds since 1970")
 	}
 	if _, err := s.cfg.Dispatcher.ReportClientHeartbeat(ctx, &pb.ReportClientHeartbeatRequest{JobId: id.Bytes(), ExpiresMillis: *in.ExpiredTimestamp}); err != nil {
 		return nil, notFoundJob(id, err)
@@ -335,7 +335,7 @@ func (s *Server) doCancel(ctx context.Context, q *query) (any, error) {
 		return nil, err
 	}
 	if !conf.WebCancelEnable.Get(s.cfg.Conf) {
-		return nil, status(http.StatusForbidden, "canceling by REST is switched off (%s)", conf.WebCancelEnable.Key)
+		return nil, status(http.StatusForbidden, "canceling by REST is disabled (%s)", conf.WebCancelEnable.Key)
 	}
 	_, err = s.cfg.Dispatcher.CancelJob(ctx, &pb.CancelJobRequest{JobId: id.Bytes()})
 	switch core.KindOf(err) {
@@ -368,7 +368,7 @@ func errText(err error) string {
 // off unless asked for (SEC-06).
 func (s *Server) cancelByGet(ctx context.Context, q *query) (any, error) {
 	if !conf.WebGetCancelEnable.Get(s.cfg.Conf) {
-		return nil, status(http.StatusForbidden, "canceling by GET is switched off: use PATCH /jobs/:jobid?mode=cancel, or set %s: true", conf.WebGetCancelEnable.Key)
+		return nil, status(http.StatusForbidden, "canceling by GET is disabled: use PATCH /jobs/:jobid?mode=cancel, or set %s: true", conf.WebGetCancelEnable.Key)
 	}
 	if err := sameSite(q.req); err != nil {
 		return nil, err

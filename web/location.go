@@ -25,7 +25,7 @@ func parseLocation(text string) (*url.URL, error) {
 		return nil, invalid("it is longer than %d bytes", maxLocation)
 	}
 	if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return nil, invalid("%q has control characters in it", show(text))
+		return nil, invalid("%q contains control characters", show(text))
 	}
 	scheme, _, isURL := strings.Cut(text, ":/")
 	if !isURL || strings.ContainsAny(scheme, "/.") {
@@ -39,7 +39,7 @@ func parseLocation(text string) (*url.URL, error) {
 		return nil, invalid("%q is not a URL", show(text))
 	}
 	if u.User != nil {
-		return nil, invalid("credentials do not belong into a URL")
+		return nil, invalid("the URL must not contain credentials")
 	}
 	u.Scheme, u.Path = strings.ToLower(u.Scheme), path.Clean("/"+u.Path)
 	if u.Scheme == "s3a" || u.Scheme == "s3n" || u.Scheme == "s3p" {

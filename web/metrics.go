@@ -26,7 +26,7 @@ const maxNames = 1000
 func (q *query) metricNames() ([]string, error) {
 	names := q.list("get")
 	if len(names) > maxNames {
-		return nil, invalid("%d metric names in one request, at most %d are answered", len(names), maxNames)
+		return nil, invalid("%d metric names in one request, the limit is %d", len(names), maxNames)
 	}
 	return names, nil
 }

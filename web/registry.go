@@ -42,11 +42,11 @@ func registryKinds() []pb.RegistryKind {
 }
 
 func noRegistry() error {
-	return status(http.StatusNotFound, "This JobManager runs by itself and keeps no registry.")
+	return status(http.StatusNotFound, "This JobManager runs in embedded mode and has no registry.")
 }
 
 func noMember(id string) error {
-	return status(http.StatusNotFound, "There is no JobManager %s, or it has not been up yet: see /registry/members.", show(id))
+	return status(http.StatusNotFound, "There is no JobManager %s, or it has never started: see /registry/members.", show(id))
 }
 
 // registryState answers by itself, at once, also when nobody leads or a member is cut off.
@@ -114,7 +114,7 @@ func (s *Server) registryEntries(ctx context.Context, q *query) (any, error) {
 		}
 	}
 	if len(kinds) > 1 && q.values.Get("after") != "" {
-		return nil, invalid("The query parameter after goes with a kind.")
+		return nil, invalid("The query parameter after requires the parameter kind.")
 	}
 	out := rest.RegistryEntries{Entries: []rest.RegistryEntry{}}
 	for _, kind := range kinds {

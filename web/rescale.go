@@ -71,7 +71,7 @@ func (s *Server) rescalable(ctx context.Context, q *query) (*scheduler.ArchivedJ
 	case j.Graph == nil:
 		return nil, status(http.StatusConflict, "Job %s is still starting.", j.ID)
 	case j.Graph.Program.Blob.IsZero():
-		return nil, status(http.StatusConflict, "Job %s runs in its own process, which cannot be planned anew: submit it to a cluster to rescale it.", j.ID)
+		return nil, status(http.StatusConflict, "Job %s runs in embedded mode: submit it to a cluster to rescale it.", j.ID)
 	}
 	return j, nil
 }

@@ -60,7 +60,7 @@ func (s *Server) receive(ctx context.Context, q *query) (*upload, error) {
 	case s.uploads <- struct{}{}:
 		defer func() { <-s.uploads }()
 	case <-time.After(uploadTimeout):
-		return nil, status(http.StatusServiceUnavailable, "%d uploads are under way, and no more may: try again later", cap(s.uploads))
+		return nil, status(http.StatusServiceUnavailable, "%d uploads are in progress, which is the limit: try again later", cap(s.uploads))
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -100,7 +100,7 @@ func partError(err error) error {
 	if isTooLarge(err) {
 		return bodyError(err)
 	}
-	return invalid("the multipart body is cut or malformed: %v", err)
+	return invalid("the multipart body is truncated or malformed: %v", err)
 }
 
 func (u *upload) part(p *multipart.Part, n int) error {

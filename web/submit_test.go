@@ -280,7 +280,7 @@ func TestSEC08_UploadsWait(t *testing.T) {
 		req := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/jobs", nil)
 		req.Header.Set("Content-Type", "multipart/form-data; boundary=x")
 		_, err := s.receive(t.Context(), &query{req: req})
-		if e, ok := errors.AsType[*statusError](err); !ok || e.status != http.StatusServiceUnavailable || !strings.Contains(e.text, "1 uploads are under way") {
+		if e, ok := errors.AsType[*statusError](err); !ok || e.status != http.StatusServiceUnavailable || !strings.Contains(e.text, "1 uploads are in progress") {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -123,7 +123,7 @@ func (s *Server) publishedHere(ctx context.Context, q *query, jobs []scheduler.J
 		}
 	}
 	if err == nil {
-		err = status(http.StatusConflict, "Nobody publishes topic %s: nothing is kept for its subscribers.", show(name))
+		err = status(http.StatusConflict, "No job publishes topic %s, so no records are retained for its subscribers.", show(name))
 	}
 	return t, err
 }

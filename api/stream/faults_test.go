@@ -91,7 +91,7 @@ func TestFaultsAreReportedTogetherWithTheirPlace(t *testing.T) {
 
 func TestAProgramNeedsASourceAndASink(t *testing.T) {
 	_, err := stream.NewEnv("empty", nil).StreamGraph()
-	want := "the program has 2 faults:\n  it has no source: begin with From\n  it has no sink: end with To, ForEach or Discard"
+	want := "the program has 2 validation errors:\n  it has no source: begin with From\n  it has no sink: end with To, ForEach or Discard"
 	if err == nil || err.Error() != want {
 		t.Errorf("error %v", err)
 	}

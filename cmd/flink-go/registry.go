@@ -123,9 +123,9 @@ func newRegistryStatus(a *app) *cobra.Command {
 // printRegistryStatus prints what the JobManager at address knows.
 func printRegistryStatus(out io.Writer, address string, s rest.Registry, members []rest.RegistryMember) {
 	if s.Leader != nil {
-		_, _ = fmt.Fprintf(out, "JobManager %s leads (REST %s, session %d).\n", printable(s.Leader.Member), printable(s.Leader.REST), s.Leader.Epoch)
+		_, _ = fmt.Fprintf(out, "JobManager %s is the leader (REST %s, epoch %d).\n", printable(s.Leader.Member), printable(s.Leader.REST), s.Leader.Epoch)
 	} else {
-		_, _ = fmt.Fprintf(out, "Nobody leads, as the JobManager at %s sees it: %s.\n", address, printable(s.Problem))
+		_, _ = fmt.Fprintf(out, "No leader is elected, according to the JobManager at %s: %s.\n", address, printable(s.Problem))
 	}
 	if len(members) == 0 {
 		return // it is in no registry yet: there is nothing to be reached
@@ -139,7 +139,7 @@ func printRegistryStatus(out io.Writer, address string, s rest.Registry, members
 			}
 		}
 	}
-	_, _ = fmt.Fprintf(out, "%d of %d JobManagers are reached, %d must be.\n", reached, voters, voters/2+1)
+	_, _ = fmt.Fprintf(out, "%d of %d JobManagers are reachable; the quorum is %d.\n", reached, voters, voters/2+1)
 	_, _ = fmt.Fprintf(out, "Term %d, committed up to %d, applied up to %d, revision %d.\n", s.Term, s.CommitIndex, s.AppliedIndex, s.Revision)
 }
 
@@ -201,7 +201,7 @@ func newRegistryList(a *app) *cobra.Command {
 		Example: "  flink-go registry ls\n  flink-go registry ls -l topic/shop.orders",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
-				return usage("%s: expected at most one place, got %q too", c.CommandPath(), args[1])
+				return usage("%s: expected at most one path, got %q too", c.CommandPath(), args[1])
 			}
 			return nil
 		},
@@ -264,7 +264,7 @@ func eachKind(ctx context.Context, client *rest.Client, below string) ([]rest.Re
 // printEntries prints a tree: a kind, and below it the parts of names, each once.
 func printEntries(out io.Writer, entries []rest.RegistryEntry, values bool) {
 	if len(entries) == 0 {
-		_, _ = fmt.Fprintln(out, "The registry holds nothing there.")
+		_, _ = fmt.Fprintln(out, "No registry entries found.")
 		return
 	}
 	kind, before := "", []string{}

@@ -275,7 +275,7 @@ func TestRefusedTypes(t *testing.T) {
 	order, err := For[Order]()
 	check(order, err, "Order.Lines[].Ch: chan int cannot be encoded")
 	locked, err := For[Locked]()
-	check(locked, err, "Locked.mu: sync.Mutex cannot be encoded: it hides its state (field ")
+	check(locked, err, "Locked.mu: sync.Mutex cannot be encoded: it has an unexported field (")
 	fn, err := For[func()]()
 	refuse(fn, err)("func(): func() cannot be encoded")
 	iface, err := For[struct{ V fmt.Stringer }]()
@@ -289,7 +289,7 @@ func TestRefusedTypes(t *testing.T) {
 	up, err := For[[2]uintptr]()
 	refuse(up, err)("[2]uintptr[]: uintptr cannot be encoded")
 	at, err := For[*atomic.Int64]()
-	refuse(at, err)("*atomic.Int64: atomic.Int64 cannot be encoded: it hides its state")
+	refuse(at, err)("*atomic.Int64: atomic.Int64 cannot be encoded: it has an unexported field")
 	if Plain[Order]() || !Aliases[Order]() || Fingerprint[Order]() != 0 {
 		t.Error("a refused type has properties")
 	}

@@ -342,20 +342,20 @@ func TestWhatCompatibleSays(t *testing.T) {
 		{schemaFor[int64](t), schemaFor[float64](t), "int64 cannot become float64"},
 		{schemaFor[string](t), schemaFor[[]byte](t), "string cannot become []byte"},
 		{schemaFor[[2]int8](t), schemaFor[[3]int8](t), "[2]int8 cannot become [3]int8"},
-		{schemaFor[word](t), schemaFor[lazy](t), "codec.word cannot become codec.lazy: a type that encodes itself"},
+		{schemaFor[word](t), schemaFor[lazy](t), "codec.word cannot become codec.lazy: a type with a custom encoding"},
 		{schemaFor[word](t), schemaFor[string](t), "codec.word cannot become string"},
 		{schemaFor[[]struct{}](t), schemaFor[[]int](t), "cannot become"},
 		{schemaFor[map[point]int](t), schemaFor[map[struct{ X float32 }]int](t), "a part of a map's key cannot be removed"},
 		{&Schema{Kind: "int64", Size: 3}, schemaFor[int64](t), "an int64 of 3 bytes"},
 		{&Schema{Kind: "quark"}, schemaFor[int64](t), "does not know"},
-		{&Schema{Kind: "slice"}, schemaFor[[]int64](t), "parts of a slice"},
+		{&Schema{Kind: "slice"}, schemaFor[[]int64](t), "malformed schema of a slice"},
 		{&Schema{Kind: "ref", Up: 1}, schemaFor[[]int64](t), "a reference 1 levels up"},
-		{&Schema{Kind: "struct", Elem: &Schema{}}, schemaFor[struct{}](t), "parts of a struct"},
+		{&Schema{Kind: "struct", Elem: &Schema{}}, schemaFor[struct{}](t), "malformed schema of a struct"},
 		{nil, schemaFor[int64](t), "a type is missing"},
 		{schemaFor[struct{ A, B int }](t), schemaFor[struct{ C int }](t), `no field is left of it; a field that has another name now says so with the tag state:"was=Old"`},
 		// What operators keep beside a record, which may have a field of the same name.
-		{click, stamped, "the operator keeps something else beside each record now, give it another uid"},
-		{stamped, click, "the operator keeps something else beside each record now, give it another uid"},
+		{click, stamped, "the operator now stores other data with each record; give it another uid"},
+		{stamped, click, "the operator now stores other data with each record; give it another uid"},
 	} {
 		if err := Compatible(c.was, c.now).Err(); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v to %v: %v, want %q", c.was, c.now, err, c.want)

@@ -127,15 +127,15 @@ func TestRefusedKeys(t *testing.T) {
 		}
 	}
 	_, err := HashFor[order]()
-	refused(err, "order.By[].Name: *string is no key: an address means nothing in another process")
+	refused(err, "order.By[].Name: *string cannot be a key: a pointer is not valid in another process")
 	_, err = HashFor[any]()
-	refused(err, "interface {}: interface {} is no key: what it holds is not known")
+	refused(err, "interface {}: interface {} cannot be a key: its dynamic type is unknown")
 	_, err = HashFor[chan int]()
-	refused(err, "chan int: chan int is no key: an address")
+	refused(err, "chan int: chan int cannot be a key: a pointer")
 	_, err = HashFor[time.Time]()
-	refused(err, "Time: time.Time is no key: one instant has many values of it; use UnixNano()")
+	refused(err, "Time: time.Time cannot be a key: equal instants can have different representations; use UnixNano()")
 	_, err = HashFor[struct{ E error }]()
-	refused(err, "struct { E error }.E: error is no key")
+	refused(err, "struct { E error }.E: error cannot be a key")
 }
 
 // spread counts how far from even keys fall into n places, as a multiple of the deviation that chance would have.

@@ -48,7 +48,7 @@ func ReadAuthority(b []byte) (*Authority, error) {
 	}
 	key, ok := pair.PrivateKey.(crypto.Signer)
 	if !ok || !pair.Leaf.IsCA {
-		return nil, fmt.Errorf("the certificate of %s is not that of an authority", Describe(pair.Leaf))
+		return nil, fmt.Errorf("the certificate of %s is not a CA certificate", Describe(pair.Leaf))
 	}
 	return &Authority{pair.Leaf, key}, nil
 }

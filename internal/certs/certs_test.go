@@ -105,11 +105,11 @@ func TestSEC05_BothEndsProveWhoTheyAre(t *testing.T) {
 		wanted, serves bool
 	}{
 		"a JobManager":           {client: open(t, ours, Identity{JobManager, "jm2"}).Mutual(Is(JobManager))},
-		"a TaskManager":          {client: open(t, ours, tm1).Mutual(Anyone), client1: "another role", said: "that of taskmanager tm1, and a jobmanager is wanted"},
-		"of another authority":   {client: open(t, foreign, jm1).Mutual(Anyone), client1: "authority that is not in"},
-		"no certificate":         {client: &tls.Config{InsecureSkipVerify: true}, client1: "showed none", said: "didn't provide a certificate"},
+		"a TaskManager":          {client: open(t, ours, tm1).Mutual(Anyone), client1: "another role", said: "belongs to taskmanager tm1, but a jobmanager is required"},
+		"of another authority":   {client: open(t, foreign, jm1).Mutual(Anyone), client1: "CA that is not in"},
+		"no certificate":         {client: &tls.Config{InsecureSkipVerify: true}, client1: "presented none", said: "didn't provide a certificate"},
 		"an older TLS":           {client: &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}, client1: "protocol version", said: "versions"},
-		"that wants TaskManager": {client: open(t, ours, jm1).Mutual(Is(TaskManager)), client1: "a taskmanager is wanted here"},
+		"that wants TaskManager": {client: open(t, ours, jm1).Mutual(Is(TaskManager)), client1: "a taskmanager is required"},
 	} {
 		clientErr, serverErr := meet(t, c.client, server)
 		for _, x := range []struct {
@@ -135,19 +135,19 @@ func TestSEC23_Sentences(t *testing.T) {
 	key := good[len(certificate):]
 	_, otherKey, _ := bytes.Cut(issue(t, a, jm1, time.Hour), []byte("-----END CERTIFICATE-----\n"))
 	for want, files := range map[string]map[string][]byte{
-		"has expired on":                    {"jobmanager.pem": issue(t, a, jm1, -time.Minute), "ca.pem": ca},
-		"an authority that is not in":       {"jobmanager.pem": good, "ca.pem": newAuthority(t).Certificate()},
-		"that of taskmanager tm1, and this": {"jobmanager.pem": issue(t, a, tm1, time.Hour), "ca.pem": ca},
-		"that of jobmanager jm2, and this":  {"jobmanager.pem": issue(t, a, Identity{JobManager, "jm2"}, time.Hour), "ca.pem": ca},
-		"no private key":                    {"jobmanager.pem": certificate, "ca.pem": ca},
-		"private key does not match":        {"jobmanager.pem": append(bytes.Clone(certificate), otherKey...), "ca.pem": ca},
-		"keytool -importkeystore":           {"jobmanager.pem": {0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2}, "ca.pem": ca},
-		"openssl pkcs12":                    {"jobmanager.pem": {0x30, 0x82, 1, 1}, "ca.pem": ca},
-		"has a password":                    {"jobmanager.pem": append(bytes.Clone(certificate), "-----BEGIN ENCRYPTED PRIVATE KEY-----\n"...), "ca.pem": ca},
-		"not PEM":                           {"jobmanager.pem": []byte("hello"), "ca.pem": ca},
-		"ca.pem or ca.crt is missing":       {"jobmanager.pem": good},
-		"flink-go certs makes them":         {"ca.pem": ca},
-		"tls.key":                           {"tls.crt": certificate, "ca.crt": ca},
+		"expired on":                      {"jobmanager.pem": issue(t, a, jm1, -time.Minute), "ca.pem": ca},
+		"a CA that is not in":             {"jobmanager.pem": good, "ca.pem": newAuthority(t).Certificate()},
+		"belongs to taskmanager tm1, but": {"jobmanager.pem": issue(t, a, tm1, time.Hour), "ca.pem": ca},
+		"belongs to jobmanager jm2, but":  {"jobmanager.pem": issue(t, a, Identity{JobManager, "jm2"}, time.Hour), "ca.pem": ca},
+		"no private key":                  {"jobmanager.pem": certificate, "ca.pem": ca},
+		"private key does not match":      {"jobmanager.pem": append(bytes.Clone(certificate), otherKey...), "ca.pem": ca},
+		"keytool -importkeystore":         {"jobmanager.pem": {0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2}, "ca.pem": ca},
+		"openssl pkcs12":                  {"jobmanager.pem": {0x30, 0x82, 1, 1}, "ca.pem": ca},
+		"remove the password":             {"jobmanager.pem": append(bytes.Clone(certificate), "-----BEGIN ENCRYPTED PRIVATE KEY-----\n"...), "ca.pem": ca},
+		"not PEM":                         {"jobmanager.pem": []byte("hello"), "ca.pem": ca},
+		"ca.pem or ca.crt is missing":     {"jobmanager.pem": good},
+		"create them with flink-go certs": {"ca.pem": ca},
+		"tls.key":                         {"tls.crt": certificate, "ca.crt": ca},
 	} {
 		_, err := Open(Config{Keystore: write(t, files), Self: jm1})
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -200,7 +200,7 @@ func TestSEC23_Reload(t *testing.T) {
 		t.Errorf("renewed: %v, until %v", err, s.Expires())
 	}
 	replace("jobmanager.pem", []byte("half a fi"))
-	if err := both(); err != nil || !strings.Contains(log.String(), "the old ones stay") {
+	if err := both(); err != nil || !strings.Contains(log.String(), "keeping the old ones") {
 		t.Errorf("broken: %v, %s", err, log.String())
 	}
 	replace("jobmanager.pem", issue(t, b, jm1, time.Hour))

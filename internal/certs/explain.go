@@ -20,7 +20,7 @@ func Describe(c *x509.Certificate) string {
 // explain says why a certificate was not taken.
 func (m *material) explain(err error, c *x509.Certificate) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("the certificate of %s is from an authority that is not in %s: %w", Describe(c), m.trusted, err)
+		return fmt.Errorf("the certificate of %s was issued by a CA that is not in %s: %w", Describe(c), m.trusted, err)
 	}
 	return verification(err, c)
 }
@@ -34,14 +34,14 @@ func verification(err error, c *x509.Certificate) error {
 			c = invalid.Cert
 		}
 		if time.Now().Before(c.NotBefore) {
-			return fmt.Errorf("the certificate of %s is valid from %s on: does the clock go wrong?", Describe(c), c.NotBefore.Format(time.DateTime))
+			return fmt.Errorf("the certificate of %s is not valid before %s: check the system clock", Describe(c), c.NotBefore.Format(time.DateTime))
 		}
-		return fmt.Errorf("the certificate of %s has expired on %s", Describe(c), c.NotAfter.Format(time.DateTime))
+		return fmt.Errorf("the certificate of %s expired on %s", Describe(c), c.NotAfter.Format(time.DateTime))
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("the certificate of %s is from an authority that is not trusted here: %w", Describe(c), err)
+		return fmt.Errorf("the certificate of %s was issued by an untrusted CA: %w", Describe(c), err)
 	}
-	return fmt.Errorf("the certificate of %s cannot be taken: %w", Describe(c), err)
+	return fmt.Errorf("the certificate of %s is invalid: %w", Describe(c), err)
 }
 
 // The alerts by which a peer says what it has against our certificate (RFC 8446, 6.2).
@@ -67,13 +67,13 @@ func Explain(err error) error {
 	// Package tls does not export the type of an alert that came in, but its text.
 	switch said.Err.Error() {
 	case badCertificate.Error():
-		return fmt.Errorf("the peer refuses the certificate of this process: it wants one of another role or id: %w", err)
+		return fmt.Errorf("the peer refuses the certificate of this process: it expects another role or ID: %w", err)
 	case certificateExpired.Error():
 		return fmt.Errorf("the peer refuses the certificate of this process: it has expired: %w", err)
 	case unknownAuthority.Error():
-		return fmt.Errorf("the peer refuses the certificate of this process: it does not trust the authority that issued it: %w", err)
+		return fmt.Errorf("the peer refuses the certificate of this process: it does not trust the issuing CA: %w", err)
 	case certificateRequired.Error():
-		return fmt.Errorf("the peer wants a certificate and this process showed none: %w", err)
+		return fmt.Errorf("the peer requires a certificate and this process presented none: %w", err)
 	}
 	return err
 }

@@ -32,7 +32,7 @@ func (i Identity) uri() *url.URL {
 }
 
 // errNoIdentity says what is wrong with a certificate for something else.
-var errNoIdentity = errors.New("it names no process of a cluster: want a URI like spiffe://flink-go/jobmanager/jm1 or spiffe://flink-go/taskmanager/tm1 among its alternative names")
+var errNoIdentity = errors.New("it identifies no cluster process: expected a URI like spiffe://flink-go/jobmanager/jm1 or spiffe://flink-go/taskmanager/tm1 among its subject alternative names")
 
 // IdentityOf reads the identity in a certificate. Issuers that cannot write URIs, such as Helm, put it in the common name.
 func IdentityOf(c *x509.Certificate) (Identity, error) {
@@ -57,7 +57,7 @@ func IdentityOf(c *x509.Certificate) (Identity, error) {
 func Is(role Role) func(Identity) error {
 	return func(i Identity) error {
 		if i.Role != role {
-			return fmt.Errorf("it is that of %s, and a %s is wanted here", i, role)
+			return fmt.Errorf("it belongs to %s, but a %s is required", i, role)
 		}
 		return nil
 	}

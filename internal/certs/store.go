@@ -95,12 +95,12 @@ func (s *Store) current() material {
 	if err != nil {
 		if s.problem != err.Error() {
 			s.problem = err.Error()
-			s.cfg.Log.Error("new certificates cannot be used, the old ones stay", "error", err)
+			s.cfg.Log.Error("new certificates are invalid; keeping the old ones", "error", err)
 		}
 		return s.now
 	}
 	s.now, s.problem = m, ""
-	s.cfg.Log.Info("certificates were read again", "certificate", Describe(m.certificate.Leaf), "until", m.certificate.Leaf.NotAfter)
+	s.cfg.Log.Info("certificates reloaded", "certificate", Describe(m.certificate.Leaf), "until", m.certificate.Leaf.NotAfter)
 	return m
 }
 
@@ -142,7 +142,7 @@ func (c Config) read() (material, error) {
 		return m, err
 	}
 	if bytes.Contains(secret, []byte("ENCRYPTED PRIVATE KEY-----")) {
-		return m, fmt.Errorf("%s: the private key has a password, and none is asked for: openssl pkey -in %s takes it off", key, key)
+		return m, fmt.Errorf("%s: encrypted private keys are not supported: remove the password with openssl pkey -in %s", key, key)
 	}
 	if !bytes.Contains(secret, []byte("PRIVATE KEY-----")) {
 		return m, fmt.Errorf("%s: there is no private key in it: append it to the certificate, or name a folder with tls.crt and tls.key", key)
@@ -184,7 +184,7 @@ func (c Config) check(m material) error {
 	case err != nil:
 		return fmt.Errorf("the certificate of %s: %w", Describe(leaf), err)
 	case who.Role != c.Self.Role || c.Self.ID != "" && who.ID != c.Self.ID:
-		return fmt.Errorf("the certificate is that of %s, and this is %s", who, c.Self)
+		return fmt.Errorf("the certificate belongs to %s, but this process is %s", who, c.Self)
 	}
 	return nil
 }
@@ -231,9 +231,9 @@ func notPEM(path string, b []byte) error {
 	pkcs12 := fmt.Sprintf("openssl pkcs12 -in %s -nodes -out cert.pem", path)
 	switch {
 	case bytes.HasPrefix(b, []byte{0xfe, 0xed, 0xfe, 0xed}), bytes.HasPrefix(b, []byte{0xce, 0xce, 0xce, 0xce}):
-		return fmt.Errorf("this is a Java keystore (JKS), and PEM is wanted: convert it with keytool -importkeystore -srckeystore %s -destkeystore store.p12 -deststoretype PKCS12 and openssl pkcs12 -in store.p12 -nodes -out cert.pem", path)
+		return fmt.Errorf("this is a Java keystore (JKS), but PEM is required: convert it with keytool -importkeystore -srckeystore %s -destkeystore store.p12 -deststoretype PKCS12 and openssl pkcs12 -in store.p12 -nodes -out cert.pem", path)
 	case bytes.HasPrefix(b, []byte{0x30}):
-		return errors.New("this is a PKCS #12 keystore or DER, and PEM is wanted: convert it with " + pkcs12)
+		return errors.New("this is a PKCS #12 keystore or DER, but PEM is required: convert it with " + pkcs12)
 	}
 	return errors.New("this is not PEM: -----BEGIN CERTIFICATE----- is missing")
 }
@@ -266,7 +266,7 @@ func (c Config) locate() (certificate, key string, err error) {
 		}
 		return path, path, nil
 	}
-	return "", "", fmt.Errorf("%s: there is none of %q in this folder: flink-go certs makes them", c.Keystore, names)
+	return "", "", fmt.Errorf("%s: the folder contains none of %q: create them with flink-go certs", c.Keystore, names)
 }
 
 // findTruststore finds the file of the authorities: the one that is given, in the folder that is given, or beside the keystore.
@@ -289,7 +289,7 @@ func findTruststore(given, keystore string) (string, error) {
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("%s: the authorities that are trusted are not in this folder: ca.pem or ca.crt is missing", dir)
+	return "", fmt.Errorf("%s: the folder contains no trusted CA: ca.pem or ca.crt is missing", dir)
 }
 
 // Authorities are those that clients of a public server trust: the system's, and those of a truststore, which is looked for like that of a

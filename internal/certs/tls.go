@@ -84,7 +84,7 @@ func (s *Store) Browse(trusted *x509.CertPool) *tls.Config {
 // PeerOf returns who is at the other end of a connection.
 func PeerOf(c tls.ConnectionState) (Identity, error) {
 	if len(c.PeerCertificates) == 0 {
-		return Identity{}, errors.New("it showed no certificate")
+		return Identity{}, errors.New("it presented no certificate")
 	}
 	return IdentityOf(c.PeerCertificates[0])
 }
@@ -95,7 +95,7 @@ func checkPeer(c tls.ConnectionState, may func(Identity) error) error {
 		err = may(who)
 	}
 	if err != nil {
-		return fmt.Errorf("the certificate of the peer cannot be taken: %w", err)
+		return fmt.Errorf("the certificate of the peer is invalid: %w", err)
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func (p *plan) decode(src []byte, n int, base unsafe.Pointer, depth int) (int, e
 				return 0, short(src, n, 1)
 			}
 			if src[n] > 1 {
-				return 0, fmt.Errorf("byte %d is no bool", src[n])
+				return 0, fmt.Errorf("invalid bool %d", src[n])
 			}
 			*(*bool)(at) = src[n] == 1
 			n++
@@ -114,7 +114,7 @@ func (o *op) decodeDeep(src []byte, n int, at unsafe.Pointer, depth int) (int, e
 			*(*unsafe.Pointer)(at) = to
 			return o.elem.decode(src, n+1, to, depth)
 		default:
-			return 0, fmt.Errorf("byte %d is no mark of a pointer", src[n])
+			return 0, fmt.Errorf("invalid pointer tag %d", src[n])
 		}
 	case opMap:
 		return o.maps.decode(o, src, n, at, depth)

@@ -129,7 +129,7 @@ func (s *Schema) check(around int) error {
 	}
 	hasKey, hasElem := s.Kind == "map", s.Kind == "map" || s.Kind == "array" || s.Kind == "slice" || s.Kind == "pointer"
 	if (s.Key != nil) != hasKey || (s.Elem != nil) != hasElem || s.Fields != nil && s.Kind != "struct" {
-		return fmt.Errorf("the parts of a %s are not those that one has", s.Kind)
+		return fmt.Errorf("malformed schema of a %s", s.Kind)
 	}
 	one := func(part *Schema) error {
 		if err := part.check(around + 1); err != nil {
@@ -261,7 +261,7 @@ func (e *evolution) walk(was, now *located, t reflect.Type, path string, key boo
 		case now.s.wrapper() == withTTL:
 			e.refuse(path, "a time to live cannot be added to a state that has values: give the state another name")
 		default:
-			e.refuse(path, "%v cannot become %v: the operator keeps something else beside each record now, give it another uid", was.s, now.s)
+			e.refuse(path, "%v cannot become %v: the operator now stores other data with each record; give it another uid", was.s, now.s)
 		}
 	case numbers[was.s.Kind].class != 0 && numbers[now.s.Kind].class != 0:
 		if !fits(was.s, now.s) {
@@ -346,7 +346,7 @@ func (e *evolution) walkInto(c *conversion, was, now *located, t reflect.Type, p
 			c.read = readMap(k, el, t, was.part(was.s.Key).empty() && was.part(was.s.Elem).empty())
 		}
 	default: // types with methods of their own
-		e.refuse(path, "%v cannot become %v: a type that encodes itself is read by itself only", was.s, now.s)
+		e.refuse(path, "%v cannot become %v: a type with a custom encoding cannot be migrated", was.s, now.s)
 	}
 }
 

@@ -124,7 +124,7 @@ func hashSteps(steps []hashStep, t reflect.Type, off uintptr, path string) ([]ha
 		return append(steps, hashStep{hashAddr, off, 0}), nil
 	}
 	if t.ConvertibleTo(timeType) {
-		return nil, fmt.Errorf("%s: %s is no key: one instant has many values of it; use UnixNano()", path, t)
+		return nil, fmt.Errorf("%s: %s cannot be a key: equal instants can have different representations; use UnixNano()", path, t)
 	}
 	switch t.Kind() {
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
@@ -146,7 +146,7 @@ func hashSteps(steps []hashStep, t reflect.Type, off uintptr, path string) ([]ha
 			return append(steps, hashStep{hashRun, off, t.Size()}), nil
 		}
 	default:
-		return nil, fmt.Errorf("%s: %s is no key: %s", path, t, whyNoKey(t))
+		return nil, fmt.Errorf("%s: %s cannot be a key: %s", path, t, whyNoKey(t))
 	}
 	var err error
 	if t.Kind() == reflect.Array {
@@ -171,9 +171,9 @@ func hashSteps(steps []hashStep, t reflect.Type, off uintptr, path string) ([]ha
 func whyNoKey(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.Pointer, reflect.UnsafePointer, reflect.Uintptr, reflect.Chan:
-		return "an address means nothing in another process; use what it points to"
+		return "a pointer is not valid in another process; use what it points to"
 	case reflect.Interface:
-		return "what it holds is not known when the graph is built; use a concrete type"
+		return "its dynamic type is unknown when the graph is built; use a concrete type"
 	default:
 		return "it cannot be compared with =="
 	}

@@ -101,7 +101,7 @@ func (m *mapOps) decode(o *op, src []byte, n int, at unsafe.Pointer, depth int) 
 		return n, nil
 	}
 	if o.key.min+o.elem.min == 0 && count > 1 {
-		return 0, fmt.Errorf("%d entries of a %s, which has room for one", count, m.typ)
+		return 0, fmt.Errorf("%d entries of a %s, which can hold only one", count, m.typ)
 	}
 	if m.fast != nil {
 		return m.fast.decode(o, src, n, count, at, depth)

@@ -118,7 +118,7 @@ func readMark(src []byte, n int) (next int, there bool, err error) {
 	case n >= len(src):
 		return 0, false, short(src, n, 1)
 	case src[n] > 1:
-		return 0, false, fmt.Errorf("byte %d is no mark of a pointer", src[n])
+		return 0, false, fmt.Errorf("invalid pointer tag %d", src[n])
 	}
 	return n + 1, src[n] == 1, nil
 }
@@ -138,7 +138,7 @@ func readMap(key, elem *conversion, t reflect.Type, empty bool) readFunc {
 			return n, nil
 		}
 		if empty && count > 1 {
-			return 0, fmt.Errorf("%d entries of a %s, which had room for one", count, t)
+			return 0, fmt.Errorf("%d entries of a %s, which could hold only one", count, t)
 		}
 		m := reflect.MakeMapWithSize(t, count)
 		k, v := reflect.New(t.Key()), reflect.New(t.Elem())

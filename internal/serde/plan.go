@@ -15,7 +15,7 @@ const maxDepth = 10_000
 
 // Errors of decoding; they come wrapped with the type and place.
 var (
-	ErrShort = errors.New("encoded record ends too early")
+	ErrShort = errors.New("truncated record")
 	ErrDeep  = fmt.Errorf("record is nested deeper than %d levels", maxDepth)
 )
 
@@ -196,7 +196,7 @@ func (c *compiler) add(p *plan, t reflect.Type, off uintptr, path string) error 
 
 func (c *compiler) addStruct(p *plan, t reflect.Type, off uintptr, path string) error {
 	if hidden := hiddenField(t); hidden != "" && standard(t.PkgPath()) {
-		return fmt.Errorf("%s: %s cannot be encoded: it hides its state (field %s) and has no MarshalBinary and UnmarshalBinary", path, t, hidden)
+		return fmt.Errorf("%s: %s cannot be encoded: it has an unexported field (%s) and no MarshalBinary and UnmarshalBinary", path, t, hidden)
 	}
 	for f := range t.Fields() {
 		if err := c.add(p, f.Type, off+f.Offset, path+"."+f.Name); err != nil {

@@ -150,7 +150,7 @@ func (r *Reader) DecodeAt(src []byte, at rawmem.Pointer) (int, error) {
 	}
 	n, err := r.migration.read(src, 0, at, 0)
 	if err != nil {
-		return 0, fmt.Errorf("decode %s as it was before: %w", r.t.plan.typ, err)
+		return 0, fmt.Errorf("decode %s with its previous schema: %w", r.t.plan.typ, err)
 	}
 	return n, nil
 }

@@ -109,7 +109,7 @@ func TestSEC05_RightServer(t *testing.T) {
 	}
 	for want, c := range map[string]struct{ from, to *Service }{
 		"is that of taskmanager x, which does not serve this":        {jobManager, taskManager},
-		"is from an authority that is not in":                        {secured(t, foreign, certs.TaskManager), jobManager},
+		"was issued by a CA that is not in":                          {secured(t, foreign, certs.TaskManager), jobManager},
 		"the peer does not speak TLS: security.ssl.internal.enabled": {taskManager, secured(t, ours, "")},
 		"does the peer want TLS? security.ssl.internal.enabled":      {secured(t, ours, ""), jobManager},
 	} {

@@ -39,9 +39,9 @@ func TestSEC02_ClientCertificates(t *testing.T) {
 		}
 	}
 	for want, defines := range map[string][]string{
-		"this process showed none":      {"security.ssl.rest.enabled=true", "security.ssl.rest.truststore=" + dir},
-		"does not trust the authority":  append([]string{"security.ssl.rest.keystore=" + foreign}, asked...),
-		"wants one of another role":     append([]string{"security.ssl.rest.keystore=" + dir + "/taskmanager.pem"}, asked...),
+		"this process presented none":   {"security.ssl.rest.enabled=true", "security.ssl.rest.truststore=" + dir},
+		"does not trust the issuing CA": append([]string{"security.ssl.rest.keystore=" + foreign}, asked...),
+		"expects another role":          append([]string{"security.ssl.rest.keystore=" + dir + "/taskmanager.pem"}, asked...),
 		"authentication-enabled: true,": {"security.ssl.rest.enabled=true", "security.ssl.rest.truststore=" + dir},
 	} {
 		if err := client(time.Minute, load(t, defines...), jms[0]); core.KindOf(err) != core.PermissionDenied || !strings.Contains(err.Error(), want) {

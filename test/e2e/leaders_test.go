@@ -807,7 +807,7 @@ func TestRegistryIsLookedAfter(t *testing.T) {
 			return err == nil && regexp.MustCompile(strings.ReplaceAll(want, "LEADER", leader.Name)).MatchString(out), nil
 		})
 	}
-	says(`JobManager LEADER leads[\s\S]*3 of 3 JobManagers are reached, 2 must be\.\nTerm \d+, committed up to \d+`, "status")
+	says(`JobManager LEADER is the leader[\s\S]*3 of 3 JobManagers are reachable; the quorum is 2\.\nTerm \d+, committed up to \d+`, "status")
 	says(`(?m)^LEADER +leader +yes[\s\S]*`, "members")
 	says(r.job, "ls")
 	for _, name := range []string{"isLeader", "term", "commitIndex", "lag", "followerLag"} {
@@ -838,7 +838,7 @@ func TestRegistryIsLookedAfter(t *testing.T) {
 		_, body, err := get(ctx, "GET", "http://"+third.REST+"/registry")
 		return err == nil && strings.Contains(body, "registry replace"), nil
 	})
-	says("2 of 3 JobManagers are reached", "status")
+	says("2 of 3 JobManagers are reachable", "status")
 	says("replaced", "replace", third.Name)
 	r.agree()
 	other.Kill() // now it counts

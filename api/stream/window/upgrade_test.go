@@ -59,8 +59,8 @@ func TestOpenWindowsOfAnotherKindAreRefused(t *testing.T) {
 		"trigger added to sessions":     {sessions, purging, "the checkpoint has open windows that merge, with the default trigger, and they are windows that merge, with another"},
 		"trigger removed from sessions": {purging, sessions, "the checkpoint has open windows that merge, with another trigger"},
 		"windows become sessions":       {hours, sessions, "the checkpoint has open windows that do not merge, and"},
-		"evictor added":                 {hours, hours.Evictor(window.CountEvictor(9)), "the operator keeps something else beside each record now"},
-		"evictor removed":               {hours.Evictor(window.CountEvictor(9)), hours, "the operator keeps something else beside each record now"},
+		"evictor added":                 {hours, hours.Evictor(window.CountEvictor(9)), "the operator now stores other data with each record"},
+		"evictor removed":               {hours.Evictor(window.CountEvictor(9)), hours, "the operator now stores other data with each record"},
 	} {
 		t.Run(name, func(t *testing.T) { upgraded(t, c.was, c.now, 0).WantError(c.want, "give") })
 	}

@@ -32,7 +32,7 @@ func TestSEC05_MembersNeedCertificates(t *testing.T) {
 	}{
 		"one that is good":     {mutual(ours, jobManager("jm-9")), ""},
 		"no TLS":               {nil, "EOF"},
-		"no certificate":       {&tls.Config{InsecureSkipVerify: true}, "showed none"},
+		"no certificate":       {&tls.Config{InsecureSkipVerify: true}, "presented none"},
 		"of another authority": {mutual(foreign, jobManager("jm-9")), "authority"},
 		"a TaskManager":        {mutual(ours, certs.Identity{Role: certs.TaskManager, ID: "jm-9"}), "another role"},
 		"another JobManager":   {mutual(ours, jobManager("jm-8")), "JobManager jm-9 shows the certificate of jobmanager jm-8"},
