@@ -138,7 +138,7 @@ var layers = map[string][]string{
 
 	"bench/kafka":    {"api/job", "api/stream", "api/stream/window", "connectors/kafka", "formats/json", "test/kafka/server"},
 	"examples/kafka": {"api/job", "api/stream", "api/stream/window", "connectors/kafka", "formats", "formats/json"},
-	"test/kafka/":    {"api/job", "api/stream", "api/stream/state", "connectors/kafka", "formats", "internal/prereq"},
+	"test/kafka/":    {"api/job", "api/stream", "api/stream/state", "connectors/kafka", "formats", "internal/prereq", "test/chaos/machine"},
 
 	"internal/sources":      {"core", "graph/operator", "graph/snapshot", "rpc/proto", "internal/operators"},
 	"internal/accumulators": {"core", "graph", "rpc/proto"},

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/internal/prereq"
+	"github.com/flink-go/flink-go/test/chaos/machine"
 )
 
 // measuredCluster is a cluster of two TaskManagers with a job, all of which serve their metrics to Prometheus.
@@ -28,8 +29,6 @@ type measuredCluster struct {
 	first int      // of the range of ports
 	pages []string // host:port, once they are there
 }
-
-const pagePorts = 20
 
 func startMeasured(t *testing.T) *measuredCluster {
 	t.Helper()
@@ -41,7 +40,7 @@ func startMeasured(t *testing.T) *measuredCluster {
 			t.Fatal(err)
 		}
 	}
-	c.first = min(ports[2], 65000)
+	c.first = ports[2]
 	conf := fmt.Sprintf(`metrics.reporter.prom.factory.class: org.apache.flink.metrics.prometheus.PrometheusReporterFactory
 metrics.reporter.prom.port: %d-%d
 jobmanager.rpc.port: %d
@@ -52,7 +51,7 @@ env.pid.dir: %[5]s
 env.log.dir: %[5]s
 execution.checkpointing.interval: 1 s
 metrics.latency.interval: 100 ms
-`, c.first, c.first+pagePorts-1, ports[0], ports[1], c.dir)
+`, c.first, c.first+machine.PortBlock-1, ports[0], ports[1], c.dir)
 	if err := os.WriteFile(filepath.Join(c.dir, "flink-conf.yaml"), []byte(conf), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +78,7 @@ func (c *measuredCluster) read() string {
 	defer cancel()
 	c.pages = nil
 	var all strings.Builder
-	for port := c.first; port < c.first+pagePorts; port++ {
+	for port := c.first; port < c.first+machine.PortBlock; port++ {
 		host := net.JoinHostPort("127.0.0.1", fmt.Sprint(port))
 		if code, body, err := get(ctx, "GET", "http://"+host+"/metrics"); err == nil && code == 200 && strings.Contains(body, "flink_") {
 			c.pages = append(c.pages, host)

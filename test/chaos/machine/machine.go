@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -467,30 +464,4 @@ func (m *Machine) Await(d time.Duration, what string, ok func(ctx context.Contex
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
-}
-
-// given are ports that FreePorts has returned: whoever got one may not listen there yet, or not at present.
-var given sync.Map
-
-// FreePorts finds ports at which nobody listens. They are below those that systems give away by themselves: nobody has taken one before its
-// process comes to it, nor while that is down.
-func FreePorts(n int) ([]int, error) {
-	const first, last, tries = 12_000, 22_000, 1000
-	var ports []int
-	var err error
-	for try := range tries {
-		if len(ports) == n {
-			return ports, nil
-		}
-		port := first + rand.IntN(last-first)
-		var l net.Listener
-		var c net.ListenConfig
-		if l, err = c.Listen(context.Background(), "tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
-			_ = l.Close()
-			if _, before := given.LoadOrStore(port, true); !before || try > tries/2 { // after a thousand rounds hardly any other is left
-				ports = append(ports, port)
-			}
-		}
-	}
-	return nil, fmt.Errorf("%d ports between %d and %d: %w", n, first, last, err)
 }

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/flink-go/flink-go/internal/prereq"
+	"github.com/flink-go/flink-go/test/chaos/machine"
 )
 
 // Server is one broker on free ports. The zero value is ready to start. The working directory must be in the module.
@@ -27,7 +27,9 @@ type Server struct {
 // Start starts the broker unless it runs, and returns its address.
 func (s *Server) Start() (string, error) {
 	s.once.Do(func() {
-		if s.port, s.err = freePorts(); s.err == nil {
+		var ports []int
+		if ports, s.err = machine.FreePorts(1); s.err == nil {
+			s.port = ports[0] // the broker also takes the next two
 			_, s.err = s.script("", "start")
 		}
 	})
@@ -98,19 +100,3 @@ func findScript() (string, error) {
 }
 
 func address(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
-
-// freePorts returns the first of three free ports. They are below the ephemeral range, so they stay free while the
-// broker restarts.
-func freePorts() (int, error) {
-	for port := 19000 + os.Getpid()%300*3; port < 20000; port += 3 {
-		if isFree(port) && isFree(port+1) && isFree(port+2) {
-			return port, nil
-		}
-	}
-	return 0, errors.New("no free ports for Kafka")
-}
-
-func isFree(port int) bool {
-	l, err := net.Listen("tcp", address(port))
-	return err == nil && l.Close() == nil
-}
