@@ -6,8 +6,12 @@ release=9caea98
 dir=$PWD/.cache/release-$release
 if [ ! -d "$dir" ]; then
   git cat-file -e "$release^{commit}" || { echo "commit $release is missing: run git fetch --unshallow" >&2; exit 1; }
-  mkdir -p "$dir.partial"
-  git archive "$release" | tar -x -C "$dir.partial"
-  mv "$dir.partial" "$dir"
+  # api-check and the end-to-end tests may get here at the same time. A rename onto the other's folder fails.
+  mkdir -p .cache
+  partial=$(mktemp -d "$PWD/.cache/partial.XXXXXX")
+  trap 'rm -rf "$partial"' EXIT
+  mkdir "$partial/release-$release"
+  git archive "$release" | tar -x -C "$partial/release-$release"
+  mv "$partial/release-$release" .cache/ 2>/dev/null || [ -d "$dir" ]
 fi
 echo "$dir"
