@@ -36,6 +36,7 @@ import (
 // commands are what scripts may do beside running programs; those of this file send what no client of ours sends.
 var commands = map[string]func(ts *testscript.TestScript, neg bool, args []string){
 	"await":    await,
+	"running":  awaitRunning,
 	"http":     httpCmd,
 	"signal":   signal,
 	"jobid":    jobID,

@@ -239,6 +239,35 @@ func await(ts *testscript.TestScript, neg bool, args []string) {
 	}))
 }
 
+// awaitRunning: running JOB waits until all tasks of a job run. The state RUNNING comes earlier, while a job may still
+// wait for slots and refuse a savepoint.
+func awaitRunning(ts *testscript.TestScript, _ bool, args []string) {
+	if len(args) != 1 {
+		ts.Fatalf("usage: running JOB")
+	}
+	ts.Check(poll(patience, func() error {
+		_, body, err := get(context.Background(), http.MethodGet, "http://"+ts.Getenv("REST")+"/jobs/"+args[0])
+		if err != nil {
+			return err
+		}
+		var job struct {
+			State    string
+			Vertices []struct {
+				Parallelism int
+				Tasks       map[string]int
+			}
+		}
+		all := json.Unmarshal([]byte(body), &job) == nil && job.State == "RUNNING" && len(job.Vertices) > 0
+		for _, v := range job.Vertices {
+			all = all && v.Tasks["RUNNING"]+v.Tasks["FINISHED"] == v.Parallelism
+		}
+		if !all {
+			return fmt.Errorf("not all tasks run:\n%s", body)
+		}
+		return nil
+	}))
+}
+
 // jobID: jobid NAME sets $NAME to the job id that the last command printed.
 func jobID(ts *testscript.TestScript, neg bool, args []string) {
 	id := regexp.MustCompile(`[0-9a-f]{32}`).FindString(ts.ReadFile("stdout"))

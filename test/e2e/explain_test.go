@@ -44,6 +44,16 @@ func TestExplainPipeline(t *testing.T) {
 	c.flinkGo("cancel", subscriber)
 	c.awaitCause(t, publisher, "pipeline-buffer-full", "is disconnected")
 	c.flinkGo("cancel", publisher)
+	// The next two jobs must not meet this publisher.
+	if err := poll(patience, func() error {
+		var listed struct{ Topics []any }
+		if err := c.read("/topics", &listed); err != nil || len(listed.Topics) == 0 {
+			return err
+		}
+		return fmt.Errorf("topics are left: %v", listed.Topics)
+	}); err != nil {
+		t.Fatal(err)
+	}
 
 	publisher, subscriber = c.submit(held, "-by", "pipeline-buffer-full"), c.submit(held, "-by", "missing-publisher")
 	c.awaitCause(t, subscriber, "none", "")

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"syscall"
@@ -43,6 +44,7 @@ func killPipeline(t *testing.T, m *machine.Machine, deliver string) {
 	}
 	publisher := run("none", "-publish", deliver)
 	subscriber := run(deliver, "-read", deliver, "-deliver", deliver)
+	subscriber.awaitOutput(deliver)
 	subscriber.progress()
 
 	const publishes, reads, jobManager, taskManager = "-publish", "-read", "JobManager", "TaskManager"
@@ -125,6 +127,8 @@ func TestR51_SubscriberStandsStill(t *testing.T) {
 	const still, other = "still", "other"
 	publisher := run("none", "-publish", "records", "-readers", "2")
 	first, second := run(still, "-read", "records", "-as", still, "-slow", "spill"), run(other, "-read", "records", "-as", other)
+	first.awaitOutput(still)
+	second.awaitOutput(other)
 	first.progress()
 	second.progress()
 	published, read := publisher.attempts(), second.attempts()
@@ -160,6 +164,12 @@ func TestR51_SubscriberStandsStill(t *testing.T) {
 			t.Errorf("%s: %v", out, err)
 		}
 	}
+}
+
+// awaitOutput waits until a subscriber has written records. A checkpoint does not show that it is connected.
+func (r *running) awaitOutput(out string) {
+	r.t.Helper()
+	r.await("output in "+out, func(context.Context) (bool, error) { return len(r.m.Files(out+"/records")) > 0, nil })
 }
 
 // promised says what is in the output of a subscriber and should not be there, or the reverse.
