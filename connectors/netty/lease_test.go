@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/flink-go/flink-go/api/job"
@@ -17,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/connectors/netty/registertest"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/simtest"
 )
 
 func TestLeases(t *testing.T) {
@@ -76,8 +76,8 @@ func (u unreliable) Watch(ctx context.Context, name string, changed func([]opera
 	})
 }
 
-func TestPipelineOutlivesItsRegistry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+func TestSimulatedPipeline_OutlivesItsRegistry(t *testing.T) {
+	simtest.Run(t, 1, func(t *testing.T) {
 		w := newSimWorld(t, 1)
 		w.start([][]int{{}, {0}}, netty.ExactlyOnce)
 		time.Sleep(300 * time.Millisecond)
@@ -87,8 +87,8 @@ func TestPipelineOutlivesItsRegistry(t *testing.T) {
 	})
 }
 
-func TestPublisherRegistersAgainAfterItsLeaseExpired(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+func TestSimulatedPipeline_PublisherRegistersAgainAfterItsLeaseExpired(t *testing.T) {
+	simtest.Run(t, 1, func(t *testing.T) {
 		w := newSimWorld(t, 1)
 		w.start([][]int{{}, {0}}, netty.ExactlyOnce)
 		time.Sleep(300 * time.Millisecond)
@@ -156,8 +156,8 @@ func TestJobClaimsAllOfItsTopicsOrNone(t *testing.T) {
 	}
 }
 
-func TestWaitingIsLogged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+func TestSimulatedPipeline_WaitingIsLogged(t *testing.T) {
+	simtest.Run(t, 1, func(t *testing.T) {
 		var log bytes.Buffer
 		w := newSimWorld(t, 1)
 		w.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -173,8 +173,8 @@ func TestWaitingIsLogged(t *testing.T) {
 }
 
 // A subscriber that takes the missing topic for the publisher's end leaves without a goodbye, and is waited for.
-func TestGoodbyeReachesAPublisherWhoseLeaseExpired(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+func TestSimulatedPipeline_GoodbyeReachesAPublisherWhoseLeaseExpired(t *testing.T) {
+	simtest.Run(t, 1, func(t *testing.T) {
 		w := newSimWorld(t, 1)
 		w.start([][]int{{}, {0}}, netty.AtLeastOnce)
 		time.Sleep(1100 * time.Millisecond) // the input ends before the next renewal

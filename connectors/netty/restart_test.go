@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/flink-go/flink-go/connectors/netty"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/simtest"
 )
 
 // origin is the state from which an operator restarts a job.
@@ -102,14 +102,18 @@ func (w *simWorld) endWithAManualRestart() {
 }
 
 // Each delivery, with either side restarted by hand from each kind of state, with and without OnMissing.
-func TestManualRestarts(t *testing.T) {
+func TestSimulatedPipeline_ManualRestarts(t *testing.T) {
+	seeds := uint64(3)
+	if testing.Short() {
+		seeds = 1
+	}
 	for _, delivery := range []netty.Delivery{netty.AtMostOnce, netty.AtLeastOnce, netty.ExactlyOnce, netty.ExactlyOnceCommitted} {
 		for side, name := range []string{"publisher", "subscriber"} {
 			for _, from := range []origin{fromLatest, fromOlder, fromNothing} {
 				for _, missing := range []netty.Missing{netty.FailOnMissing, netty.SkipToEarliest} {
 					t.Run(fmt.Sprintf("%s/%s/%s/%s", delivery, name, from, missing), func(t *testing.T) {
-						for seed := range uint64(3) {
-							synctest.Test(t, func(t *testing.T) { restartOneSide(t, seed, delivery, side, from, missing) })
+						for seed := range seeds {
+							simtest.Run(t, seed, func(t *testing.T) { restartOneSide(t, seed, delivery, side, from, missing) })
 						}
 					})
 				}

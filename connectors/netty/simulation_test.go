@@ -19,7 +19,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -37,7 +36,7 @@ import (
 )
 
 var (
-	seeds = flag.Int("seeds", 200, "simulations of pipelines")
+	seeds = flag.Int("seeds", 0, "simulations of pipelines; 0: 200, or 20 with -short")
 	first = flag.Uint64("first", 1, "the first seed")
 	loud  = flag.Bool("loud", false, "say what happens")
 )
@@ -46,10 +45,16 @@ var (
 // fail at any moment and go on with another parallelism of their sinks, whose checkpoints are final when docs/design/pipelines.md says so. What each job
 // commits must be what those before it have committed, each record once, though none of them does twice the same; or at least once (S-062, S-063).
 //
-//	go test ./connectors/netty -run Simulated -first SEED -seeds 1 -loud
+// Every test of a simWorld has a name that begins with TestSimulatedPipeline, by which make sim-unit selects it.
+//
+//	go test ./connectors/netty -run SimulatedPipelines -first SEED -seeds 1 -loud
 func TestSimulatedPipelines(t *testing.T) {
 	var failed []uint64
-	for i := range *seeds {
+	n := 200
+	if testing.Short() {
+		n = 20
+	}
+	for i := range cmp.Or(*seeds, n) {
 		seed := *first + uint64(i)
 		if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			simtest.Run(t, seed, func(t *testing.T) { simulate(t, seed) })
@@ -193,8 +198,8 @@ func (w *simWorld) end() {
 }
 
 // A publisher is rescaled from a checkpoint in which everything was acknowledged. What subscribers have read after that is taken back.
-func TestRescaleOfAQuietPublisher(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+func TestSimulatedPipeline_RescaleOfAQuietPublisher(t *testing.T) {
+	simtest.Run(t, 1, func(t *testing.T) {
 		w := newSimWorld(t, 1)
 		w.start([][]int{{}, {0}}, netty.ExactlyOnce)
 		publisher := w.jobs[0]
@@ -211,8 +216,8 @@ func TestRescaleOfAQuietPublisher(t *testing.T) {
 }
 
 // A publisher is rescaled and goes back to its old parallelism before it has taken a checkpoint. What subscribers have read in between is taken back.
-func TestRescaleThatIsGivenUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+func TestSimulatedPipeline_RescaleThatIsGivenUp(t *testing.T) {
+	simtest.Run(t, 1, func(t *testing.T) {
 		w := newSimWorld(t, 1)
 		w.start([][]int{{}, {0}}, netty.ExactlyOnce)
 		publisher := w.jobs[0]
@@ -231,8 +236,8 @@ func TestRescaleThatIsGivenUp(t *testing.T) {
 }
 
 // Jobs that are moved to another cluster by their savepoints find each other again, though the revisions of its registry begin anew.
-func TestMoveToAnotherCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+func TestSimulatedPipeline_MoveToAnotherCluster(t *testing.T) {
+	simtest.Run(t, 1, func(t *testing.T) {
 		w := newSimWorld(t, 1)
 		w.start([][]int{{}, {0}}, netty.ExactlyOnce)
 		w.moveEarly()
@@ -241,8 +246,8 @@ func TestMoveToAnotherCluster(t *testing.T) {
 }
 
 // A publisher was moved to another cluster, and is started there without its checkpoint later. Its subscriber, which has come along, takes it for the newer one.
-func TestStartAnewAfterAMove(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+func TestSimulatedPipeline_StartAnewAfterAMove(t *testing.T) {
+	simtest.Run(t, 1, func(t *testing.T) {
 		w := newSimWorld(t, 1)
 		w.missing = netty.OnMissing(netty.SkipToEarliest)
 		w.start([][]int{{}, {0}}, netty.ExactlyOnce)
@@ -254,8 +259,8 @@ func TestStartAnewAfterAMove(t *testing.T) {
 }
 
 // A publisher of several subtasks is started anew, without its checkpoint. Who may go on without what is missing does so, and reads to the end.
-func TestGoOnWithAPublisherThatIsStartedAnew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+func TestSimulatedPipeline_GoOnWithAPublisherThatIsStartedAnew(t *testing.T) {
+	simtest.Run(t, 1, func(t *testing.T) {
 		w := newSimWorld(t, 1)
 		w.missing = netty.OnMissing(netty.SkipToEarliest)
 		w.start([][]int{{}, {0}}, netty.ExactlyOnce)
@@ -277,9 +282,9 @@ func TestGoOnWithAPublisherThatIsStartedAnew(t *testing.T) {
 }
 
 // Two jobs come under one name at the same moment. One of them reads everything, the other is told why it cannot.
-func TestTwoJobsOfOneName(t *testing.T) {
+func TestSimulatedPipeline_TwoJobsOfOneName(t *testing.T) {
 	for seed := range uint64(30) {
-		synctest.Test(t, func(t *testing.T) {
+		simtest.Run(t, seed, func(t *testing.T) {
 			w := newSimWorld(t, seed)
 			w.name = "reader"
 			w.start([][]int{{}, {0}, {0}}, netty.AtLeastOnce)
