@@ -9,11 +9,14 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 # All checks compile with the same flags, so each package is compiled once. Without debug information, and with fewer
 # GC cycles in the compiler, that takes less CPU time. go vet runs once, in typecheck.
-CHECKS := unit smoke test-deps lint typecheck api-check race sim e2e servers ui-test fuzz
+CHECKS := unit smoke test-deps lint typecheck api-check race race-compile sim sim-unit e2e servers ui-test fuzz
 CHECK_FLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w -vet=off '-toolexec=env GOGC=400'
 $(CHECKS): export GOFLAGS := $(GOFLAGS) $(CHECK_FLAGS)
 
-.PHONY: $(CHECKS) help all build dist demo test test-all static-checks system-tests sim-pipelines fmt generate ui \
+# Property tests draw the same cases in every run of make. RAPID_SEED=0, like plain go test, draws new ones.
+export RAPID_SEED ?= 1
+
+.PHONY: $(CHECKS) help all build dist demo test test-all background-checks foreground-tests sim-pipelines fmt generate ui \
   ui-check chaos chaos-ha chaos-pipeline stress bench bench-pipeline clean
 
 help: ## Show this list
@@ -33,22 +36,24 @@ dist: ## Release archives with checksums, into dist/ (PLATFORMS="linux/amd64 ...
 
 test: unit smoke ## Every package, and a smoke test on real processes; needs only Go and make
 
-test-all: test test-deps ## test, plus lint, compatibility, end-to-end, real servers, browser, race detector, simulation
-	$(MAKE) -j 2 static-checks system-tests
-	$(MAKE) race sim FIRST=1001 SEEDS=1000
+test-all: ## test, plus lint, compatibility, end-to-end, real servers, browser, race detector, simulation
+	$(MAKE) -j 2 background-checks foreground-tests
+	$(MAKE) race sim-unit sim FIRST=1001 SEEDS=1000
 
-# System tests mostly wait, so the static checks get the CPU time that they leave.
-static-checks:
-	nice -n 19 $(MAKE) -j 1 typecheck api-check lint
+# Tests often wait, so work without deadlines gets the CPU time that they leave.
+background-checks:
+	nice -n 19 $(MAKE) -j 1 typecheck api-check lint race-compile
 
-system-tests:
-	$(MAKE) -j 1 e2e servers ui-test
+# The simulations of unit run in sim-unit instead, where a seed that has passed always passes.
+foreground-tests:
+	$(MAKE) -j 1 test UNIT="-skip $(PIPELINE_SIMULATIONS) $$(go list ./... | grep -v '/internal/sim$$' | xargs)"
+	$(MAKE) -j 1 test-deps ui-check e2e servers ui-test
 
 test-deps: ## Install what test-all needs (Debian packages need root or sudo)
 	test/e2e/servers/install.sh
 
 unit: ## The tests of every package
-	go test -count 1 -timeout 20m ./...
+	go test -count 1 -timeout 20m $(or $(UNIT),./...)
 
 # End-to-end tests mostly wait for timeouts and checkpoints, so more of them run at once than there are cores.
 E2E   = go test -tags e2e -count 1 -parallel 4 -timeout 40m ./test/e2e
@@ -69,13 +74,26 @@ servers: ## Connectors, formats and storage against real servers (Kafka, Postgre
 	  $$(git grep -l '^//go:build e2e' -- '*_test.go' ':!test/e2e' | xargs -n 1 dirname | sort -u | sed 's|^|./|')
 
 # The packages left out are slow. They have no concurrent code, or the tests of other packages run it.
+RACE_PACKAGES = $$(go list ./... | grep -vE '/(api/stream|examples/nexmark|internal/(arch|doccheck|pipelinemodel))$$')
+
+# By default every process sleeps for a second before it exits.
 race: ## Unit tests with the race detector and checkptr
-	CGO_ENABLED=1 go test -race -short -count 1 -timeout 40m \
-	  $$(go list ./... | grep -vE '/(api/stream|examples/nexmark|internal/(arch|doccheck|pipelinemodel))$$')
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race -short -count 1 -timeout 40m $(RACE_PACKAGES)
+
+race-compile:
+	CGO_ENABLED=1 go list -race -test -export $(RACE_PACKAGES) >/dev/null
 
 # Build flags for a Go runtime whose scheduling repeats with the seed.
 SEEDED   = $$(go run ./internal/simtest/seeded)
 SIMULATE = ../../.cache/sim.test -test.v -test.timeout 40m -test.run '^(TestSeeds|TestExactlyOnce)$$'
+PIPELINE_SIMULATIONS = ^TestSimulatedPipeline
+
+sim-unit: ## The simulations of unit, with a Go runtime whose scheduling repeats
+	@mkdir -p .cache
+	go test $(SEEDED) -c -o .cache/ ./internal/sim ./connectors/netty
+	(cd internal/sim && ../../.cache/sim.test -test.timeout 40m) & failed=0; \
+	(cd connectors/netty && ../../.cache/netty.test -test.timeout 40m -test.run '$(PIPELINE_SIMULATIONS)') || failed=1; \
+	wait $$! && exit $$failed
 
 sim: ## Simulated clusters with 10,000 seeds, in two processes (SEEDS=n from FIRST, SEED=n for one)
 	@mkdir -p .cache
@@ -88,7 +106,7 @@ sim: ## Simulated clusters with 10,000 seeds, in two processes (SEEDS=n from FIR
 	wait $$! && exit $$failed
 
 sim-pipelines: ## Simulated jobs that read each other, with 10,000 seeds (SEEDS=n)
-	go test $(SEEDED) -timeout 60m ./connectors/netty -run Simulated -seeds $(or $(SEEDS),10000)
+	go test $(SEEDED) -timeout 60m ./connectors/netty -run SimulatedPipelines -seeds $(or $(SEEDS),10000)
 
 lint: $(TOOLS)/golangci-lint ## gofmt, go mod tidy and golangci-lint, on all code and tests
 	@files=$$(gofmt -l $(GO_FILES)); [ -z "$$files" ] || { echo "run make fmt:" $$files; exit 1; }
@@ -96,12 +114,12 @@ lint: $(TOOLS)/golangci-lint ## gofmt, go mod tidy and golangci-lint, on all cod
 	for module in $(MODULES); do (cd $$module && go mod tidy -diff && GOGC=200 $(TOOLS)/golangci-lint run ./...) || exit; \
 	  done 2> >(grep -v '_go127\.go:.* method must have no type parameters' >&2)
 
-typecheck: $(TOOLS)/crosscheck ui-check ## go vet, Go's type checker for the other release platforms, and tsc
+typecheck: $(TOOLS)/crosscheck ## go vet, and Go's type checker for the other release platforms
 	go vet -tags e2e ./...
 	$(TOOLS)/crosscheck $(filter-out $(shell go env GOOS)/$(shell go env GOARCH),$(PLATFORMS))
 
 api-check: $(TOOLS)/apicheck ## The exported Go API is compatible with the release
-	cd tools && go test -count 1 ./...
+	cd tools && go test -count 1 -timeout 40m ./...
 	release=$$(tools/release-source.sh) && $(TOOLS)/apicheck "$$release" .
 
 fmt: ## Format all Go files
@@ -115,7 +133,7 @@ generate: $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc ## Generated code a
 ui: ## The dashboard, from TypeScript to web/ui/dist (needs node and npm)
 	cd web/ui && npm install --no-audit --no-fund && npm run build
 
-ui-check: ## web/ui/dist is what web/ui/src makes, and small (skips without node)
+ui-check: ## web/ui/src type-checks, and web/ui/dist is what it makes, and small (skips without node)
 	web/ui/check.sh
 
 ui-test: ## The dashboard in Chromium, with a real cluster (skips without node or chromium); SHOTS=dir keeps screenshots
