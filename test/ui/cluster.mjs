@@ -32,6 +32,13 @@ export async function until(what, f) {
   }
 }
 
+// screenshot saves a picture of a page if SHOTS names a folder.
+export async function screenshot(page, name, options = {}) {
+  if (process.env.SHOTS) {
+    await page.screenshot({ path: join(process.env.SHOTS, name + ".png"), ...options });
+  }
+}
+
 // token is what a cluster with rest.auth.type: token wants.
 export const token = "a-token-of-this-test";
 

@@ -1,23 +1,21 @@
 // The dashboard, page by page, as a person uses it: values are those of REST, nothing is written to the console as an
 // error, axe finds no fault in light and dark, and names that are scripts stay text (SEC-19).
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, request as httpRequest } from "node:http";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { chromium } from "playwright-core";
-import { Cluster, patience, token, until } from "./cluster.mjs";
+import { Cluster, patience, screenshot, token, until } from "./cluster.mjs";
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-const shots = process.env.SHOTS;
 const cluster = new Cluster();
 let browser;
 let running; // id of a job that runs for as long as the tests
 let failed; // id of a job that has failed
 
 before(async () => {
-  mkdirSync(shots, { recursive: true });
   browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--no-sandbox", "--disable-dev-shm-usage"], timeout: patience });
   await cluster.start();
   running = await cluster.submit();
@@ -47,12 +45,13 @@ async function visit(name, hash, use, { expected = [], base = cluster.url } = {}
     for (const scheme of ["light", "dark"]) {
       if (scheme === "dark") {
         await page.getByRole("button", { name: "Dark", exact: true }).click();
+        await page.locator("html[data-theme=dark]").waitFor({ state: "attached" });
       }
-      await page.screenshot({ path: join(shots, `${name}-${scheme}.png`), fullPage: true });
+      await screenshot(page, `${name}-${scheme}`, { fullPage: true });
       assert.deepEqual(await faults(page), [], `axe, ${name}, ${scheme}`);
     }
     await page.setViewportSize({ width: 1024, height: 768 });
-    await page.screenshot({ path: join(shots, `${name}-1024.png`), fullPage: true });
+    await screenshot(page, `${name}-1024`, { fullPage: true });
     await until(`${name} fits 1024 px`, () => page.evaluate(() => document.documentElement.scrollWidth <= window.innerWidth));
     await page.setViewportSize({ width: 480, height: 900 }); // tables scroll
     assert.deepEqual(await faults(page), [], `axe, ${name}, narrow`);
@@ -65,7 +64,11 @@ async function visit(name, hash, use, { expected = [], base = cluster.url } = {}
 }
 
 async function faults(page) {
-  await page.evaluate(axe);
+  if (!(await page.evaluate(() => "axe" in window))) {
+    await page.evaluate(axe);
+  }
+  // Components follow a new theme or size in the frame after it.
+  await page.evaluate(() => new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn))));
   const { violations } = await page.evaluate(() => window.axe.run(document, { runOnly: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "best-practice"] }));
   return violations.map((v) => `${v.id}: ${v.help}: ${v.nodes.slice(0, 3).map((n) => n.html + " " + (n.any[0]?.message ?? "")).join(" | ")}`);
 }
@@ -145,7 +148,7 @@ test("vertex: subtasks as REST counts them", async () => {
     await page.getByText("By TaskManager").click();
     const { taskmanagers } = await cluster.get(`/jobs/${running}/vertices/${v.id}/taskmanagers`);
     await page.locator("details").getByRole("link", { name: taskmanagers[0].endpoint }).waitFor();
-    await page.screenshot({ path: join(shots, "vertex-subtasks.png") });
+    await screenshot(page, "vertex-subtasks");
     await pane(page, "Backpressure");
     await shows(page, drawer(page).getByRole("row"), async () => (await cluster.get(`/jobs/${running}/vertices/${v.id}/backpressure`)).subtasks[0].backpressureLevel);
     await pane(page, "Watermarks");
@@ -337,7 +340,7 @@ test("accumulators: values as REST tells them", async () => {
     }
     await page.getByRole("link", { name: "Configuration", exact: true }).click();
     await shows(page, row(page, "jid"), failed);
-    await page.screenshot({ path: join(shots, "configuration.png") });
+    await screenshot(page, "configuration");
     await page.goto(`${cluster.url}/#/${path(running, "accumulators")}`);
     await row(page, "seen <img").waitFor();
   });
@@ -450,7 +453,7 @@ test("a JobManager that hangs is said, and what is shown is old", async () => {
       await page.getByText("no connection").waitFor();
       await page.getByText(/has not answered for 30 s. What is shown is from \d\d:/).first().waitFor();
       await page.locator("header").getByRole("link", { name: cluster.jobManagers.find((m) => m.rest === cluster.url).id }).waitFor();
-      await page.screenshot({ path: join(shots, "hangs.png"), fullPage: true });
+      await screenshot(page, "hangs", { fullPage: true });
     } finally {
       process.kill(follower.pid, "SIGCONT");
     }
@@ -544,7 +547,7 @@ test("submit: upload, plan, run, savepoint, stop", async () => {
     await page.getByLabel("Program arguments").fill("-rate 100");
     await page.getByRole("button", { name: "Show plan" }).click();
     await page.getByRole("group", { name: "Plan" }).locator(".node").filter({ hasText: "counts <img" }).waitFor();
-    await page.screenshot({ path: join(shots, "submit-plan.png"), fullPage: true });
+    await screenshot(page, "submit-plan", { fullPage: true });
     const before = (await cluster.get("/jobs")).jobs.length;
     await page.getByRole("button", { name: "Submit", exact: true }).dblclick();
     await page.waitForURL(/#\/jobs\/[0-9a-f]{32}/);

@@ -1,12 +1,12 @@
 // Apache Flink's own web UI, from its distribution, against our REST API: its pages show values, and no NaN or error.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { chromium } from "playwright-core";
-import { Cluster, patience, until } from "./cluster.mjs";
+import { Cluster, patience, screenshot, until } from "./cluster.mjs";
 
 const cluster = new Cluster();
 const bundle = mkdtempSync(join(tmpdir(), "flink-web-"));
@@ -19,7 +19,6 @@ before(async () => {
   const jar = join(lib, readdirSync(lib).find((f) => f.startsWith("flink-dist")));
   const extract = "import sys, zipfile; z = zipfile.ZipFile(sys.argv[1]); z.extractall(sys.argv[2], [n for n in z.namelist() if n.startswith('web/')])";
   execFileSync("python3", ["-c", extract, jar, bundle]);
-  mkdirSync(process.env.SHOTS, { recursive: true });
   browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--no-sandbox", "--disable-dev-shm-usage"], timeout: patience });
   await cluster.start();
   running = await cluster.submit();
@@ -57,7 +56,7 @@ async function visit(name, hash, ...texts) {
     assert.deepEqual(errors, [], name);
     assert.equal(await page.evaluate(() => window.hacked), undefined, "a name was run as a script");
   } finally {
-    await page.screenshot({ path: join(process.env.SHOTS, `flink-${name}.png`) });
+    await screenshot(page, `flink-${name}`);
     await context.close();
   }
 }

@@ -15,11 +15,10 @@ if ! npm ci --silent --no-audit --no-fund --ignore-scripts; then
 fi
 bin=${BIN:-}
 if [ -z "$bin" ]; then
-  bin=$(mktemp -d)
-  trap 'rm -rf "$bin"' EXIT
+  bin=$(cd ../.. && pwd)/.cache/e2e # the end-to-end tests have linked flink-go there
   (cd ../.. && go build -o "$bin/" ./cmd/flink-go ./test/ui/program)
 fi
-export BIN=$bin SHOTS=${SHOTS:-$PWD/../../.cache/screenshots}
+export BIN=$bin
 run() { node --test --test-reporter=spec --test-timeout=2700000 "$1"; }
 run dashboard.test.mjs
 if ! FLINK_HOME=$(../e2e/servers/flink.sh home); then
