@@ -1,34 +1,19 @@
 package conf
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/flink-go/flink-go/internal/doccheck"
 )
 
-//go:generate go test -run TestReference -update .
-
-var update = flag.Bool("update", false, "regenerate docs/configuration.md")
-
-const referencePage = "../docs/configuration.md"
+//go:generate go test -run TestReference -update-reference .
 
 // TestReference checks that docs/configuration.md matches the options.
 func TestReference(t *testing.T) {
-	want := reference()
-	if *update {
-		if err := os.WriteFile(referencePage, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	got, err := os.ReadFile(referencePage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(got) != want {
-		t.Errorf("%s is stale: run go generate ./conf", referencePage)
-	}
+	doccheck.Generated(t, "../docs/configuration.md", reference(), "./conf")
 }
 
 // referenceIntro uses ' for the backquote, which a raw string cannot contain.

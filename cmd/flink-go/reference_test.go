@@ -1,37 +1,21 @@
 package main
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/flink-go/flink-go/internal/doccheck"
 )
 
 //go:generate go test -run ^TestReference$ -update-reference .
 
-var updateReference = flag.Bool("update-reference", false, "regenerate docs/cli.md")
-
-const referencePage = "../../docs/cli.md"
-
 // TestReference checks that docs/cli.md matches the commands.
 func TestReference(t *testing.T) {
-	want := reference(newRoot(&app{}))
-	if *updateReference {
-		if err := os.WriteFile(referencePage, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	got, err := os.ReadFile(referencePage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(got) != want {
-		t.Errorf("%s is stale: run go generate ./cmd/flink-go", referencePage)
-	}
+	doccheck.Generated(t, "../../docs/cli.md", reference(newRoot(&app{})), "./cmd/flink-go")
 }
 
 // referenceIntro uses ´ for the backquote, which a raw string cannot contain.
