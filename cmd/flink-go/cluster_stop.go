@@ -260,12 +260,22 @@ func jobManagersText(l *cluster.Local) string {
 	return fmt.Sprintf("%d JobManagers", len(l.JobManagers))
 }
 
+// outlivesJobManagers tells whether a cluster keeps jobs in a storage directory, or TaskManagers of its driver running,
+// when its JobManagers are only signaled.
+func outlivesJobManagers(ctx context.Context, client *rest.Client) bool {
+	entries, _ := client.JobManagerConfig(ctx) // one that does not answer cannot end them either
+	is := func(o conf.Option[string], value string) bool {
+		return slices.ContainsFunc(entries, func(e rest.ConfigEntry) bool {
+			return e.Key == o.Key && strings.EqualFold(e.Value, value)
+		})
+	}
+	return is(conf.HighAvailabilityType, "storage") ||
+		is(conf.HighAvailabilityType, "raft") && is(conf.ResourceManagerDriver, "process")
+}
+
 // endForGood has the JobManager drop the jobs of a cluster whose directory outlives it, so that the next cluster does
 // not recover them. It returns l if the cluster is shutting down as a result.
 func (a *app) endForGood(ctx context.Context, c *conf.Config, l *cluster.Local) *cluster.Local {
-	if l.WorkDir != "" && conf.RaftDir.Get(c) == "" {
-		return nil
-	}
 	client, err := a.connect(c, l.REST())
 	if err != nil {
 		return nil
@@ -273,6 +283,9 @@ func (a *app) endForGood(ctx context.Context, c *conf.Config, l *cluster.Local) 
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, endPatience)
 	defer cancel()
+	if l.WorkDir != "" && conf.RaftDir.Get(c) == "" && !outlivesJobManagers(ctx, client) {
+		return nil
+	}
 	removed := !slices.ContainsFunc(l.JobManagers, func(j cluster.LocalJobManager) bool { return len(j.Dirs) == 0 })
 	err = client.ShutDownCluster(ctx)
 	if err != nil && !removed {

@@ -391,21 +391,23 @@ const (
 
 // endCluster ends all JobManagers of the cluster for good, when a client wants that of the leader.
 func (m *JobManager) endCluster(c *conf.Config, leader *pb.RegistryLeader) {
-	m.running.Go(func() { // ends within cleanUpPatience and endPatience
-		outcome := driver.Outcome{Status: core.JobFinished}
+	outcome := driver.Outcome{Status: core.JobFinished}
+	if endsWithJob(c) {
+		outcome = driver.Outcome{Status: core.JobCanceled, Message: "the cluster was stopped"}
+	}
+	m.outcome.Store(&outcome) // at once: a signal may follow the request
+	m.running.Go(func() {     // ends within cleanUpPatience and endPatience
 		if endsWithJob(c) {
-			outcome = m.jobOutcome(m.ctx)
+			m.outcome.Store(new(m.jobOutcome(m.ctx)))
 		}
 		ctx, cancel := context.WithTimeout(m.ctx, endPatience)
 		defer cancel()
-		m.outcome.Store(&outcome) // before awaitEnd can end this JobManager
 		if m.plan.several {
 			cmd := registry.NewCommand(leader.GetEpoch())
 			cmd.Operations = append(cmd.Operations, registry.PutBytes(registry.CounterKey(endedName), []byte{1}))
 			if _, err := m.member.Commit(ctx, cmd); err != nil {
 				// They may go on, with this one as a member: its directory stays.
 				m.log.Warn("the other JobManagers were not notified of the cluster shutdown; this one ends, and keeps its part of the registry", "error", err)
-				m.outcome.Store(nil)
 				m.finish(nil)
 				return
 			}
@@ -489,7 +491,7 @@ func (m *JobManager) close(ctx context.Context) error {
 		m.copies.Close()
 	}
 	m.running.Wait()
-	if m.home != nil && m.outcome.Load() != nil {
+	if m.home != nil && m.outcome.Load() != nil && (!m.plan.several || m.ended.Load()) {
 		errs = append(errs, m.home.Remove(ctx))
 	}
 	errs = append(errs, m.reporting.close(), m.probes.close())

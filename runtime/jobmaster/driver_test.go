@@ -1,7 +1,10 @@
 package jobmaster
 
 import (
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/scheduler"
@@ -11,6 +14,47 @@ type exits map[core.ResourceID]string
 
 func (exits) StartProblem() (string, bool)          { return "", false }
 func (e exits) ExitCause(id core.ResourceID) string { return e[id] }
+
+type problem struct {
+	exits
+	fatal atomic.Bool
+}
+
+func (p *problem) StartProblem() (string, bool) { return "the image cannot be pulled", p.fatal.Load() }
+
+func TestDriverExplainsMissingSlots(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		p := &problem{}
+		c.startRM()
+		m := c.newJob(func(cfg *Config) { cfg.Driver = p }, "source")
+		look := func() *scheduler.ArchivedJob {
+			time.Sleep(clusterInterval)
+			job, err := m.Archive(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			return job
+		}
+		if job := look(); !strings.HasSuffix(job.Waiting, "cannot start a slot: the image cannot be pulled") {
+			t.Errorf("the job is %v and waits for %q", job.Status, job.Waiting)
+		}
+		p.fatal.Store(true)
+		if job := look(); job.Status != core.JobFailed || !strings.Contains(job.Failure.Message, "cannot be pulled") {
+			t.Errorf("the job is %v with %v", job.Status, job.Failure)
+		}
+	})
+}
+
+// A restarted container has the host name and the pid of its predecessor.
+func TestOwnerOutlivesEarlierContainer(t *testing.T) {
+	me, earlier := newOwner("jm", ""), newOwner("jm", "")
+	if me.outlives(earlier) {
+		t.Error("a mark of this process is taken over")
+	}
+	if earlier.Process = "another"; !me.outlives(earlier) {
+		t.Error("the mark of the previous container is in the way")
+	}
+}
 
 // A neighbor may notice the loss of a TaskManager first. An earlier failure on it has another cause.
 func TestLossShowsExitCause(t *testing.T) {

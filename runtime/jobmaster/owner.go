@@ -25,14 +25,18 @@ type owner struct {
 	JobManager string `json:"jobManager"` // its RPC address
 	Host       string `json:"host"`
 	PID        int    `json:"pid"`
-	Session    string `json:"session"`       // random
-	Job        string `json:"job,omitempty"` // random, of a job that outlives its JobManager: any that leads may go on
+	Process    string `json:"process,omitempty"` // see thisProcess
+	Session    string `json:"session"`           // random
+	Job        string `json:"job,omitempty"`     // random, of a job that outlives its JobManager: any that leads may go on
 	Since      string `json:"since"`
 }
 
 func newOwner(jobManager, job string) owner {
 	host, _ := os.Hostname() // "" is no host that another one has
-	return owner{JobManager: jobManager, Host: host, PID: os.Getpid(), Job: job, Session: rand.Text(), Since: time.Now().UTC().Format(time.RFC3339)}
+	return owner{
+		JobManager: jobManager, Host: host, PID: os.Getpid(), Process: thisProcess, Job: job, Session: rand.Text(),
+		Since: time.Now().UTC().Format(time.RFC3339),
+	}
 }
 
 // mark makes o the owner of a folder. A mark of a process of this machine that is gone is taken over; any other one is an
@@ -71,8 +75,8 @@ func (o owner) is(mark owner) bool {
 	return mark.Session == o.Session || mark.Job != "" && mark.Job == o.Job
 }
 
-// processStart is when this process began.
-var processStart = time.Now()
+// thisProcess tells this process from an earlier one with its pid.
+var thisProcess = rand.Text()
 
 // outlives tells whether the process that wrote a mark is known to be gone. A restarted container has the host name and
 // the pid of its predecessor.
@@ -83,8 +87,7 @@ func (o owner) outlives(mark owner) bool {
 	if mark.PID != o.PID {
 		return gone(mark.PID)
 	}
-	since, err := time.Parse(time.RFC3339, mark.Since)
-	return err == nil && since.Before(processStart.Truncate(time.Second))
+	return mark.Process != o.Process
 }
 
 // gone tells whether there is no process with this id.
