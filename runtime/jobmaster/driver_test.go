@@ -25,11 +25,10 @@ func (p *problem) StartProblem() (string, bool) { return "the image cannot be pu
 func TestDriverExplainsMissingSlots(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
 		p := &problem{}
-		c.startRM()
-		m := c.newJob(func(cfg *Config) { cfg.Driver = p }, "source")
+		m := c.newJob(func(cfg *Config) { cfg.Driver = p }, "source*1")
 		look := func() *scheduler.ArchivedJob {
 			time.Sleep(clusterInterval)
-			job, err := m.Archive(t.Context())
+			job, err := m.Snapshot(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
