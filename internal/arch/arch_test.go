@@ -55,7 +55,7 @@ var layers = map[string][]string{
 	"runtime/checkpoint/storage/bucket": {"runtime/checkpoint/storage"},
 	"runtime/checkpoint/storage/s3":     {"runtime/checkpoint/storage", "runtime/checkpoint/storage/bucket"},
 	"runtime/checkpoint/storage/gs":     {"runtime/checkpoint/storage", "runtime/checkpoint/storage/bucket"},
-	"runtime/checkpoint/storage/hdfs":   {"runtime/checkpoint/storage"},
+	"runtime/checkpoint/storage/hdfs":   {"runtime/checkpoint/storage", "internal/hadoop"},
 	"runtime/checkpoint/storage/all": {"core", "runtime/checkpoint/storage", "runtime/checkpoint/storage/s3", "runtime/checkpoint/storage/gs",
 		"runtime/checkpoint/storage/hdfs"},
 	"runtime/checkpoint/statefile": {"core", "graph/snapshot", "rpc/proto", "runtime/checkpoint/storage"},
@@ -138,6 +138,7 @@ var layers = map[string][]string{
 
 	"bench/kafka":    {"api/job", "api/stream", "api/stream/window", "connectors/kafka", "formats/json", "test/kafka/server"},
 	"examples/kafka": {"api/job", "api/stream", "api/stream/window", "connectors/kafka", "formats", "formats/json"},
+	"test/yarn/":     {"api/job", "api/stream", "api/stream/state", "connectors/", "runtime/checkpoint/storage/hdfs"},
 	"test/kafka/":    {"api/job", "api/stream", "api/stream/state", "connectors/kafka", "formats", "internal/prereq", "test/chaos/machine"},
 
 	"internal/sources":      {"core", "graph/operator", "graph/snapshot", "rpc/proto", "internal/operators"},
@@ -153,6 +154,8 @@ var layers = map[string][]string{
 	// Clusters on Kubernetes and YARN. Only the commands link these.
 	"internal/launch": {"core", "conf", "api/rest", "internal/deploy", "internal/storedregistry", "runtime/checkpoint/storage",
 		"runtime/cluster"},
+	"internal/yarn": {"core", "conf", "internal/deploy", "internal/hadoop", "runtime/driver", "runtime/checkpoint/storage",
+		"runtime/checkpoint/storage/hdfs"},
 	"internal/deploy": {"core", "conf", "internal/certs", "runtime/driver"},
 
 	"internal/storedregistry": {"core", "rpc", "rpc/proto", "runtime/checkpoint/storage", "runtime/registry"},

@@ -3,15 +3,14 @@ package hdfs
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/url"
 	"strings"
 	"testing"
 
-	"github.com/colinmarc/hdfs/v2/hadoopconf"
 	"go.uber.org/goleak"
 
+	"github.com/flink-go/flink-go/internal/hadoop"
 	"github.com/flink-go/flink-go/internal/leaktest"
 )
 
@@ -47,24 +46,15 @@ func TestAnOperationEndsWithItsContextWhileNameNodesHang(t *testing.T) {
 	}
 }
 
-func TestNameNodes(t *testing.T) {
-	conf := hadoopconf.HadoopConf{
-		"fs.defaultFS":                      "hdfs://prod",
-		"dfs.ha.namenodes.prod":             "nn1, nn2",
-		"dfs.namenode.rpc-address.prod.nn1": "a:9000",
-		"dfs.namenode.rpc-address.prod.nn2": " b ",
-		"dfs.namenode.rpc-address.single":   "c:9000",
-		"dfs.ha.namenodes.broken":           "nn1",
-	}
-	for host, want := range map[string]string{
-		"": "[a:9000 b:8020]", "prod": "[a:9000 b:8020]", "single": "[c:9000]", "x,y:1": "[x:8020 y:1]",
-		"broken": "lacks dfs.namenode.rpc-address.broken.nn1",
-	} {
-		if got := fmt.Sprint(nameNodes(conf, host)); !strings.Contains(got, want) {
-			t.Errorf("%q: %s, want %s", host, got, want)
+func TestUnreadableTransferProtectionIsRefused(t *testing.T) {
+	aes := hadoop.Config{"dfs.encrypt.data.transfer.cipher.suites": "AES/CTR/NoPadding"}
+	for _, c := range []struct {
+		conf       hadoop.Config
+		protection string
+		ok         bool
+	}{{nil, "", true}, {nil, "authentication", true}, {aes, "privacy", true}, {nil, "privacy", false}, {aes, "integrity", false}} {
+		if err := checkTransferProtection(c.conf, c.protection); (err == nil) != c.ok {
+			t.Errorf("%+v: %v", c, err)
 		}
-	}
-	if _, err := nameNodes(nil, ""); err == nil || !strings.Contains(err.Error(), "fs.defaultFS") {
-		t.Errorf("no default file system: %v", err)
 	}
 }

@@ -5,11 +5,14 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/flink-go/flink-go/internal/hadoop"
 )
 
 // A NameNode offers a dead DataNode for about ten minutes. Hadoop's client therefore lists the nodes that failed it in
@@ -37,9 +40,8 @@ type dataNode []byte
 
 // address is host:port with the host from the given field.
 func (n dataNode) address(host protowire.Number) string {
-	id := field(n, fieldID)
-	port, _ := protowire.ConsumeVarint(field(id, fieldTransferPort))
-	return fmt.Sprintf("%s:%d", field(id, host), port)
+	id := hadoop.Message(n).Field(fieldID)
+	return fmt.Sprintf("%s:%d", id.Text(host), id.Int(fieldTransferPort))
 }
 
 // exclusions are the DataNodes that are not written to.
@@ -69,12 +71,12 @@ func (e *exclusions) clear() {
 }
 
 // appendTo adds the nodes to an encoded AddBlockRequestProto.
-func (e *exclusions) appendTo(request []byte) []byte {
+func (e *exclusions) appendTo(request hadoop.Message) hadoop.Message {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	maps.DeleteFunc(e.nodes, func(_ string, x exclusion) bool { return time.Now().After(x.until) })
 	for _, x := range e.nodes {
-		request = protowire.AppendBytes(protowire.AppendTag(request, fieldExcludeNodes, protowire.BytesType), x.node)
+		request = request.With(fieldExcludeNodes, x.node)
 	}
 	return request
 }
@@ -107,31 +109,27 @@ func (c *session) blame() {
 // nameNodeConn adds the exclusions to addBlock requests and notes the DataNodes in their replies. The library writes
 // each request in one piece and reads the reply before it sends the next.
 type nameNodeConn struct {
-	*conn
-	adding bool   // the pending request is addBlock
-	reply  []byte // to it, so far
+	net.Conn
+	session *session
+	adding  bool   // the pending request is addBlock
+	reply   []byte // to it, so far
 }
 
 func (c *nameNodeConn) Write(packet []byte) (int, error) {
-	parts := messages(packet[min(4, len(packet)):]) // RPC header, request header, request
-	c.adding, c.reply = len(parts) == 3 && string(field(parts[1], fieldMethodName)) == "addBlock", nil
+	parts := hadoop.Split(packet[min(4, len(packet)):]) // RPC header, request header, request
+	c.adding, c.reply = len(parts) == 3 && parts[1].Text(fieldMethodName) == "addBlock", nil
 	if !c.adding {
-		return c.conn.Write(packet)
+		return c.Conn.Write(packet)
 	}
 	parts[2] = c.session.store.cluster.excluded.appendTo(bytes.Clone(parts[2]))
-	changed := make([]byte, 4)
-	for _, part := range parts {
-		changed = protowire.AppendBytes(changed, part)
-	}
-	binary.BigEndian.PutUint32(changed, uint32(len(changed)-4))
-	if _, err := c.conn.Write(changed); err != nil {
+	if _, err := c.Conn.Write(hadoop.Packet(parts...)); err != nil {
 		return 0, err
 	}
 	return len(packet), nil
 }
 
 func (c *nameNodeConn) Read(b []byte) (int, error) {
-	n, err := c.conn.Read(b)
+	n, err := c.Conn.Read(b)
 	if err != nil {
 		_ = c.Close() // or the library would take a late reply for that of its next request
 	}
@@ -144,9 +142,9 @@ func (c *nameNodeConn) Read(b []byte) (int, error) {
 	}
 	if c.reply = append(c.reply, b[:n]...); len(c.reply) > 4 && len(c.reply)-4 == int(binary.BigEndian.Uint32(c.reply)) {
 		s.pipeline = pipeline{}
-		if parts := messages(c.reply[4:]); len(parts) == 2 { // RPC header, response
-			for _, node := range fields(field(parts[1], fieldBlock), fieldLocations) {
-				s.pipeline.nodes = append(s.pipeline.nodes, node)
+		if parts := hadoop.Split(c.reply[4:]); len(parts) == 2 { // RPC header, response
+			for _, node := range parts[1].Field(fieldBlock).Fields(fieldLocations) {
+				s.pipeline.nodes = append(s.pipeline.nodes, dataNode(node))
 			}
 		}
 		s.pipeline.refused = len(s.pipeline.nodes) == 0
@@ -174,49 +172,8 @@ func (c *dataNodeConn) Read(b []byte) (int, error) {
 	if c.seen = length > 0 || len(c.reply) > maxSetupReply; c.seen {
 		c.session.mu.Lock()
 		defer c.session.mu.Unlock()
-		c.session.pipeline.ready = bytes.Equal(field(reply, fieldStatus), []byte{0})
-		c.session.pipeline.badLink = string(field(reply, fieldFirstBadLink))
+		c.session.pipeline.ready = bytes.Equal(hadoop.Message(reply).Field(fieldStatus), []byte{0})
+		c.session.pipeline.badLink = hadoop.Message(reply).Text(fieldFirstBadLink)
 	}
 	return n, err
-}
-
-// messages splits a sequence of length-prefixed messages. It returns nil if b is something else.
-func messages(b []byte) [][]byte {
-	var all [][]byte
-	for len(b) > 0 {
-		m, n := protowire.ConsumeBytes(b)
-		if n < 0 {
-			return nil
-		}
-		all, b = append(all, m), b[n:]
-	}
-	return all
-}
-
-// fields returns the values of a field: the content if it is length-prefixed, otherwise its encoding.
-func fields(message []byte, want protowire.Number) [][]byte {
-	var values [][]byte
-	for len(message) > 0 {
-		number, kind, n := protowire.ConsumeField(message)
-		if n < 0 {
-			break
-		}
-		if number == want {
-			_, _, tag := protowire.ConsumeTag(message)
-			value := message[tag:n]
-			if kind == protowire.BytesType {
-				value, _ = protowire.ConsumeBytes(value)
-			}
-			values = append(values, value)
-		}
-		message = message[n:]
-	}
-	return values
-}
-
-func field(message []byte, want protowire.Number) []byte {
-	if values := fields(message, want); len(values) > 0 {
-		return values[0]
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 // Package hdfs stores files in HDFS: hdfs://namenode:port/path, hdfs://host:port,host:port/path, hdfs://nameservice/path,
 // or hdfs:///path for fs.defaultFS. The Hadoop configuration is read from HADOOP_CONF_DIR or HADOOP_HOME. The user is
-// HADOOP_USER_NAME, else that of the process. Kerberos, erasure coding and encryption zones are not supported.
+// HADOOP_USER_NAME, else that of the process. With Kerberos it comes from a keytab, a delegation token or the ticket
+// cache. Erasure coding and encryption zones are not supported.
 //
 // A file is written under a temporary name and renamed when all its blocks are acknowledged. Operations fail over to
 // the active NameNode, and writes avoid DataNodes that have failed.
@@ -20,6 +21,7 @@ import (
 
 	"github.com/colinmarc/hdfs/v2"
 
+	"github.com/flink-go/flink-go/internal/hadoop"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
 
@@ -34,34 +36,41 @@ const (
 func Scheme() storage.Scheme { return &scheme{clusters: map[string]*cluster{}} }
 
 type scheme struct {
+	login hadoop.Login
+
 	mu       sync.Mutex
 	clusters map[string]*cluster // by their NameNodes
 }
 
-func (s *scheme) Open(_ context.Context, u *url.URL) (storage.Store, error) {
+func (s *scheme) Open(ctx context.Context, u *url.URL) (storage.Store, error) {
 	if u.RawQuery != "" {
 		return nil, fmt.Errorf("query %q; settings of HDFS are in its configuration", u.RawQuery)
 	}
-	options, timeout, err := configure(u.Host)
+	opened, err := configure(ctx, u.Host, &s.login)
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key := strings.Join(options.Addresses, ",")
+	key := strings.Join(opened.options.Addresses, ",")
 	if s.clusters[key] == nil {
 		s.clusters[key] = &cluster{}
 	}
-	return &store{options: options, timeout: timeout, cluster: s.clusters[key], top: u.Path}, nil
+	opened.cluster, opened.top = s.clusters[key], u.Path
+	return opened, nil
 }
 
-func (*scheme) Close() error { return nil }
+func (s *scheme) Close() error {
+	s.login.Close()
+	return nil
+}
 
 type store struct {
-	options hdfs.ClientOptions
-	timeout time.Duration // of a server's silence
-	cluster *cluster
-	top     string
+	options     hdfs.ClientOptions
+	credentials hadoop.Credentials
+	timeout     time.Duration // of a server's silence
+	cluster     *cluster
+	top         string
 }
 
 func (s *store) path(name string) string { return path.Join(s.top, name) }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/colinmarc/hdfs/v2"
+
+	"github.com/flink-go/flink-go/internal/hadoop"
 )
 
 const (
@@ -115,7 +117,29 @@ func (c *session) dialNameNode(_ context.Context, network, addr string) (net.Con
 	if err != nil {
 		return nil, err
 	}
-	return &nameNodeConn{conn: conn}, nil
+	if !c.store.credentials.Config.Secure() {
+		return &nameNodeConn{Conn: conn, session: c}, nil
+	}
+	authenticated, err := hadoop.Handshake(conn, addr, hadoop.NameNodeProtocol, c.store.credentials)
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return &nameNodeConn{Conn: &authenticatedConn{Conn: authenticated}, session: c}, nil
+}
+
+// authenticatedConn drops the library's own handshake, which is its first two writes. The library has no login with a
+// delegation token, and does not protect its requests as hadoop.rpc.protection requires.
+type authenticatedConn struct {
+	net.Conn
+	dropped int
+}
+
+func (c *authenticatedConn) Write(b []byte) (int, error) {
+	if c.dropped < 2 {
+		c.dropped++
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
 }
 
 func (c *session) dialDataNode(_ context.Context, network, addr string) (net.Conn, error) {
