@@ -165,6 +165,10 @@ func (c dispatcherClient) RescaleJob(ctx context.Context, in *pb.RescaleJobReque
 	return unary(ctx, c.target, pb.Dispatcher_RescaleJob_FullMethodName, DispatcherGateway.RescaleJob, in)
 }
 
+func (c dispatcherClient) UpgradeJob(ctx context.Context, in *pb.UpgradeJobRequest) (*pb.UpgradeJobResponse, error) {
+	return unary(ctx, c.target, pb.Dispatcher_UpgradeJob_FullMethodName, DispatcherGateway.UpgradeJob, in)
+}
+
 func (c dispatcherClient) RequestJobMaster(ctx context.Context, in *pb.RequestJobMasterRequest) (*pb.RequestJobMasterResponse, error) {
 	return unary(ctx, c.target, pb.Dispatcher_RequestJobMaster_FullMethodName, DispatcherGateway.RequestJobMaster, in)
 }
@@ -253,6 +257,14 @@ func (c taskExecutorClient) RequestSlot(ctx context.Context, in *pb.RequestSlotR
 
 func (c taskExecutorClient) SubmitTasks(ctx context.Context, in *pb.SubmitTasksRequest) (*pb.SubmitTasksResponse, error) {
 	return unary(ctx, c.target, pb.TaskExecutor_SubmitTasks_FullMethodName, TaskExecutorGateway.SubmitTasks, in)
+}
+
+func (c taskExecutorClient) PrepareWorker(ctx context.Context, in *pb.PrepareWorkerRequest) (*pb.PrepareWorkerResponse, error) {
+	return unary(ctx, c.target, pb.TaskExecutor_PrepareWorker_FullMethodName, TaskExecutorGateway.PrepareWorker, in)
+}
+
+func (c taskExecutorClient) HandOverSlots(ctx context.Context, in *pb.HandOverSlotsRequest) (*pb.HandOverSlotsResponse, error) {
+	return unary(ctx, c.target, pb.TaskExecutor_HandOverSlots_FullMethodName, TaskExecutorGateway.HandOverSlots, in)
 }
 
 func (c taskExecutorClient) CancelTasks(ctx context.Context, in *pb.CancelTasksRequest) (*pb.CancelTasksResponse, error) {

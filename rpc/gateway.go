@@ -24,6 +24,7 @@ type DispatcherGateway interface {
 	RequestCheckpoints(ctx context.Context, in *pb.RequestCheckpointsRequest) (*pb.RequestCheckpointsResponse, error)
 	DisposeSavepoint(ctx context.Context, in *pb.DisposeSavepointRequest) (*pb.DisposeSavepointResponse, error)
 	RescaleJob(ctx context.Context, in *pb.RescaleJobRequest) (*pb.RescaleJobResponse, error)
+	UpgradeJob(ctx context.Context, in *pb.UpgradeJobRequest) (*pb.UpgradeJobResponse, error)
 	ReportClientHeartbeat(ctx context.Context, in *pb.ReportClientHeartbeatRequest) (*pb.ReportClientHeartbeatResponse, error)
 	RequestJobMaster(ctx context.Context, in *pb.RequestJobMasterRequest) (*pb.RequestJobMasterResponse, error)
 	ShutDownCluster(ctx context.Context, in *pb.ShutDownClusterRequest) (*pb.ShutDownClusterResponse, error)
@@ -58,6 +59,8 @@ type JobMasterGateway interface {
 type TaskExecutorGateway interface {
 	RequestSlot(ctx context.Context, in *pb.RequestSlotRequest) (*pb.RequestSlotResponse, error)
 	SubmitTasks(ctx context.Context, in *pb.SubmitTasksRequest) (*pb.SubmitTasksResponse, error)
+	PrepareWorker(ctx context.Context, in *pb.PrepareWorkerRequest) (*pb.PrepareWorkerResponse, error)
+	HandOverSlots(ctx context.Context, in *pb.HandOverSlotsRequest) (*pb.HandOverSlotsResponse, error)
 	CancelTasks(ctx context.Context, in *pb.CancelTasksRequest) (*pb.CancelTasksResponse, error)
 	FreeSlot(ctx context.Context, in *pb.FreeSlotRequest) (*pb.FreeSlotResponse, error)
 	DeliverOperatorEvents(ctx context.Context, in *pb.DeliverOperatorEventsRequest) (*pb.DeliverOperatorEventsResponse, error)

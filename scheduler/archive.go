@@ -27,6 +27,23 @@ type ArchivedJob struct {
 	Accumulators []core.Accumulator `json:"accumulators,omitempty"` // merged over all subtasks
 	// Checkpoints are those of an ended job; of one that runs its JobMaster tells.
 	Checkpoints *ArchivedCheckpoints `json:"checkpoints,omitempty"`
+	// Versions are added by the Dispatcher. They are nil in results of earlier releases.
+	Versions *JobVersions `json:"versions,omitempty"`
+}
+
+// JobVersions are the programs of a job.
+type JobVersions struct {
+	Current  JobVersion  `json:"current"`
+	Previous *JobVersion `json:"previous,omitempty"` // what a rollback returns to
+	Pending  *JobVersion `json:"pending,omitempty"`  // an upgrade to it is in progress
+}
+
+// JobVersion is one program of a job. Number 1 is the submitted one.
+type JobVersion struct {
+	Number  int          `json:"number"`
+	Program string       `json:"program"` // file name
+	Blob    core.BlobKey `json:"blob"`
+	Since   int64        `json:"since"` // ms since 1970
 }
 
 // ArchivedVertex is the picture of a JobVertex.

@@ -114,6 +114,17 @@ func (t *Table) Activate(alloc core.AllocationID) bool {
 	return true
 }
 
+// Deactivate makes a slot wait for a JobMaster again, because its job has a new one. It returns false for a slot that
+// is free or being released.
+func (t *Table) Deactivate(alloc core.AllocationID, now time.Time) bool {
+	i, ok := t.byAlloc[alloc]
+	if !ok || t.slots[i].State == TableReleasing {
+		return false
+	}
+	t.slots[i].State, t.slots[i].Deadline = TableAllocated, now.Add(t.timeout)
+	return true
+}
+
 // Release marks a slot whose tasks are still to end. Free follows when they did.
 func (t *Table) Release(alloc core.AllocationID) (TableSlot, bool) {
 	i, ok := t.byAlloc[alloc]

@@ -122,6 +122,7 @@ type fakeCluster struct {
 	triggered []*pb.TriggerCheckpointRequest
 	disposals map[string]string // paths by trigger id
 	rescaled  []*pb.RescaleJobRequest
+	upgraded  []*pb.UpgradeJobRequest
 	expires   int64 // of the client, as it said last
 	inspected []*pb.InspectTasksRequest
 	forgets   map[string]*pb.ForgottenSubscriber // what sinks say of a subscriber
@@ -623,4 +624,11 @@ func (f *fakeCluster) RescaleJob(_ context.Context, in *pb.RescaleJobRequest) (*
 	defer f.mu.Unlock()
 	f.rescaled = append(f.rescaled, in)
 	return &pb.RescaleJobResponse{}, nil
+}
+
+func (f *fakeCluster) UpgradeJob(_ context.Context, in *pb.UpgradeJobRequest) (*pb.UpgradeJobResponse, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.upgraded = append(f.upgraded, in)
+	return &pb.UpgradeJobResponse{}, f.err
 }

@@ -50,3 +50,24 @@ type Rescalable interface {
 	// never run.
 	HandOver(job *graph.JobGraph, trial bool) (JobMaster, error)
 }
+
+// Switch is a planned change to another graph of a job.
+type Switch struct {
+	ID  string // unique within the job
+	Job *graph.JobGraph
+	// Upgrade says that the program changes. Its trial then lasts until its first checkpoint, and ends at any failure.
+	Upgrade bool
+}
+
+// Switchable is a Rescalable whose job can switch to another graph without repeating any record.
+type Switchable interface {
+	// Prepare starts the workers of the next graph beside the running ones, and returns when they are ready.
+	Prepare(ctx context.Context, next Switch) error
+	// Abandon stops the workers of a switch that does not take place.
+	Abandon(id string)
+	// Halt is like Suspend, but the tasks stop exactly at a new checkpoint, which it returns, and commit it first.
+	// After an error the job continues, unless it has ended.
+	Halt(ctx context.Context, id string) (scheduler.CheckpointOperation, error)
+	// Unaligned tells whether the job takes unaligned checkpoints. That of Halt is always aligned.
+	Unaligned() bool
+}

@@ -1237,6 +1237,110 @@ func (*RescaleJobResponse) Descriptor() ([]byte, []int) {
 	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{23}
 }
 
+type UpgradeJobRequest struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	JobId            []byte                 `protobuf:"bytes,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	TriggerId        string                 `protobuf:"bytes,2,opt,name=trigger_id,json=triggerId,proto3" json:"trigger_id,omitempty"`
+	JobGraph         []byte                 `protobuf:"bytes,3,opt,name=job_graph,json=jobGraph,proto3" json:"job_graph,omitempty"`                            // JSON of graph.JobGraph, same job id; empty: roll back to the previous version
+	AllowNonRestored bool                   `protobuf:"varint,4,opt,name=allow_non_restored,json=allowNonRestored,proto3" json:"allow_non_restored,omitempty"` // state that the new version does not have is dropped
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *UpgradeJobRequest) Reset() {
+	*x = UpgradeJobRequest{}
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpgradeJobRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpgradeJobRequest) ProtoMessage() {}
+
+func (x *UpgradeJobRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpgradeJobRequest.ProtoReflect.Descriptor instead.
+func (*UpgradeJobRequest) Descriptor() ([]byte, []int) {
+	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *UpgradeJobRequest) GetJobId() []byte {
+	if x != nil {
+		return x.JobId
+	}
+	return nil
+}
+
+func (x *UpgradeJobRequest) GetTriggerId() string {
+	if x != nil {
+		return x.TriggerId
+	}
+	return ""
+}
+
+func (x *UpgradeJobRequest) GetJobGraph() []byte {
+	if x != nil {
+		return x.JobGraph
+	}
+	return nil
+}
+
+func (x *UpgradeJobRequest) GetAllowNonRestored() bool {
+	if x != nil {
+		return x.AllowNonRestored
+	}
+	return false
+}
+
+type UpgradeJobResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpgradeJobResponse) Reset() {
+	*x = UpgradeJobResponse{}
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpgradeJobResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpgradeJobResponse) ProtoMessage() {}
+
+func (x *UpgradeJobResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpgradeJobResponse.ProtoReflect.Descriptor instead.
+func (*UpgradeJobResponse) Descriptor() ([]byte, []int) {
+	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{25}
+}
+
 type ReportClientHeartbeatRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	JobId         []byte                 `protobuf:"bytes,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
@@ -1247,7 +1351,7 @@ type ReportClientHeartbeatRequest struct {
 
 func (x *ReportClientHeartbeatRequest) Reset() {
 	*x = ReportClientHeartbeatRequest{}
-	mi := &file_rpc_proto_dispatcher_proto_msgTypes[24]
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1363,7 @@ func (x *ReportClientHeartbeatRequest) String() string {
 func (*ReportClientHeartbeatRequest) ProtoMessage() {}
 
 func (x *ReportClientHeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_dispatcher_proto_msgTypes[24]
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1376,7 @@ func (x *ReportClientHeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportClientHeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*ReportClientHeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{24}
+	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReportClientHeartbeatRequest) GetJobId() []byte {
@@ -1297,7 +1401,7 @@ type ReportClientHeartbeatResponse struct {
 
 func (x *ReportClientHeartbeatResponse) Reset() {
 	*x = ReportClientHeartbeatResponse{}
-	mi := &file_rpc_proto_dispatcher_proto_msgTypes[25]
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1413,7 @@ func (x *ReportClientHeartbeatResponse) String() string {
 func (*ReportClientHeartbeatResponse) ProtoMessage() {}
 
 func (x *ReportClientHeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_dispatcher_proto_msgTypes[25]
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1426,7 @@ func (x *ReportClientHeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportClientHeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*ReportClientHeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 type ShutDownClusterRequest struct {
@@ -1333,7 +1437,7 @@ type ShutDownClusterRequest struct {
 
 func (x *ShutDownClusterRequest) Reset() {
 	*x = ShutDownClusterRequest{}
-	mi := &file_rpc_proto_dispatcher_proto_msgTypes[26]
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1449,7 @@ func (x *ShutDownClusterRequest) String() string {
 func (*ShutDownClusterRequest) ProtoMessage() {}
 
 func (x *ShutDownClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_dispatcher_proto_msgTypes[26]
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1462,7 @@ func (x *ShutDownClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutDownClusterRequest.ProtoReflect.Descriptor instead.
 func (*ShutDownClusterRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 type ShutDownClusterResponse struct {
@@ -1369,7 +1473,7 @@ type ShutDownClusterResponse struct {
 
 func (x *ShutDownClusterResponse) Reset() {
 	*x = ShutDownClusterResponse{}
-	mi := &file_rpc_proto_dispatcher_proto_msgTypes[27]
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1381,7 +1485,7 @@ func (x *ShutDownClusterResponse) String() string {
 func (*ShutDownClusterResponse) ProtoMessage() {}
 
 func (x *ShutDownClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_dispatcher_proto_msgTypes[27]
+	mi := &file_rpc_proto_dispatcher_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1394,7 +1498,7 @@ func (x *ShutDownClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutDownClusterResponse.ProtoReflect.Descriptor instead.
 func (*ShutDownClusterResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_rpc_proto_dispatcher_proto_rawDescGZIP(), []int{29}
 }
 
 var File_rpc_proto_dispatcher_proto protoreflect.FileDescriptor
@@ -1485,13 +1589,20 @@ const file_rpc_proto_dispatcher_proto_rawDesc = "" +
 	"\n" +
 	"trigger_id\x18\x02 \x01(\tR\ttriggerId\x12\x1b\n" +
 	"\tjob_graph\x18\x03 \x01(\fR\bjobGraph\"\x14\n" +
-	"\x12RescaleJobResponse\"\\\n" +
+	"\x12RescaleJobResponse\"\x94\x01\n" +
+	"\x11UpgradeJobRequest\x12\x15\n" +
+	"\x06job_id\x18\x01 \x01(\fR\x05jobId\x12\x1d\n" +
+	"\n" +
+	"trigger_id\x18\x02 \x01(\tR\ttriggerId\x12\x1b\n" +
+	"\tjob_graph\x18\x03 \x01(\fR\bjobGraph\x12,\n" +
+	"\x12allow_non_restored\x18\x04 \x01(\bR\x10allowNonRestored\"\x14\n" +
+	"\x12UpgradeJobResponse\"\\\n" +
 	"\x1cReportClientHeartbeatRequest\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\fR\x05jobId\x12%\n" +
 	"\x0eexpires_millis\x18\x02 \x01(\x03R\rexpiresMillis\"\x1f\n" +
 	"\x1dReportClientHeartbeatResponse\"\x18\n" +
 	"\x16ShutDownClusterRequest\"\x19\n" +
-	"\x17ShutDownClusterResponse2\x9d\n" +
+	"\x17ShutDownClusterResponse2\xea\n" +
 	"\n" +
 	"\n" +
 	"Dispatcher\x12H\n" +
@@ -1507,7 +1618,9 @@ const file_rpc_proto_dispatcher_proto_rawDesc = "" +
 	"\x12RequestCheckpoints\x12%.flinkgo.v1.RequestCheckpointsRequest\x1a&.flinkgo.v1.RequestCheckpointsResponse\x12]\n" +
 	"\x10DisposeSavepoint\x12#.flinkgo.v1.DisposeSavepointRequest\x1a$.flinkgo.v1.DisposeSavepointResponse\x12K\n" +
 	"\n" +
-	"RescaleJob\x12\x1d.flinkgo.v1.RescaleJobRequest\x1a\x1e.flinkgo.v1.RescaleJobResponse\x12l\n" +
+	"RescaleJob\x12\x1d.flinkgo.v1.RescaleJobRequest\x1a\x1e.flinkgo.v1.RescaleJobResponse\x12K\n" +
+	"\n" +
+	"UpgradeJob\x12\x1d.flinkgo.v1.UpgradeJobRequest\x1a\x1e.flinkgo.v1.UpgradeJobResponse\x12l\n" +
 	"\x15ReportClientHeartbeat\x12(.flinkgo.v1.ReportClientHeartbeatRequest\x1a).flinkgo.v1.ReportClientHeartbeatResponse\x12]\n" +
 	"\x10RequestJobMaster\x12#.flinkgo.v1.RequestJobMasterRequest\x1a$.flinkgo.v1.RequestJobMasterResponse\x12Z\n" +
 	"\x0fShutDownCluster\x12\".flinkgo.v1.ShutDownClusterRequest\x1a#.flinkgo.v1.ShutDownClusterResponseB(Z&github.com/flink-go/flink-go/rpc/protob\x06proto3"
@@ -1524,7 +1637,7 @@ func file_rpc_proto_dispatcher_proto_rawDescGZIP() []byte {
 	return file_rpc_proto_dispatcher_proto_rawDescData
 }
 
-var file_rpc_proto_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_rpc_proto_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_rpc_proto_dispatcher_proto_goTypes = []any{
 	(*SubmitJobRequest)(nil),                   // 0: flinkgo.v1.SubmitJobRequest
 	(*SubmitJobResponse)(nil),                  // 1: flinkgo.v1.SubmitJobResponse
@@ -1550,17 +1663,19 @@ var file_rpc_proto_dispatcher_proto_goTypes = []any{
 	(*DisposeSavepointResponse)(nil),           // 21: flinkgo.v1.DisposeSavepointResponse
 	(*RescaleJobRequest)(nil),                  // 22: flinkgo.v1.RescaleJobRequest
 	(*RescaleJobResponse)(nil),                 // 23: flinkgo.v1.RescaleJobResponse
-	(*ReportClientHeartbeatRequest)(nil),       // 24: flinkgo.v1.ReportClientHeartbeatRequest
-	(*ReportClientHeartbeatResponse)(nil),      // 25: flinkgo.v1.ReportClientHeartbeatResponse
-	(*ShutDownClusterRequest)(nil),             // 26: flinkgo.v1.ShutDownClusterRequest
-	(*ShutDownClusterResponse)(nil),            // 27: flinkgo.v1.ShutDownClusterResponse
-	(*Accumulator)(nil),                        // 28: flinkgo.v1.Accumulator
-	(*ErrorInfo)(nil),                          // 29: flinkgo.v1.ErrorInfo
+	(*UpgradeJobRequest)(nil),                  // 24: flinkgo.v1.UpgradeJobRequest
+	(*UpgradeJobResponse)(nil),                 // 25: flinkgo.v1.UpgradeJobResponse
+	(*ReportClientHeartbeatRequest)(nil),       // 26: flinkgo.v1.ReportClientHeartbeatRequest
+	(*ReportClientHeartbeatResponse)(nil),      // 27: flinkgo.v1.ReportClientHeartbeatResponse
+	(*ShutDownClusterRequest)(nil),             // 28: flinkgo.v1.ShutDownClusterRequest
+	(*ShutDownClusterResponse)(nil),            // 29: flinkgo.v1.ShutDownClusterResponse
+	(*Accumulator)(nil),                        // 30: flinkgo.v1.Accumulator
+	(*ErrorInfo)(nil),                          // 31: flinkgo.v1.ErrorInfo
 }
 var file_rpc_proto_dispatcher_proto_depIdxs = []int32{
-	28, // 0: flinkgo.v1.RequestJobResultResponse.accumulators:type_name -> flinkgo.v1.Accumulator
-	29, // 1: flinkgo.v1.RequestJobResultResponse.failure:type_name -> flinkgo.v1.ErrorInfo
-	29, // 2: flinkgo.v1.RequestCheckpointOperationResponse.failure:type_name -> flinkgo.v1.ErrorInfo
+	30, // 0: flinkgo.v1.RequestJobResultResponse.accumulators:type_name -> flinkgo.v1.Accumulator
+	31, // 1: flinkgo.v1.RequestJobResultResponse.failure:type_name -> flinkgo.v1.ErrorInfo
+	31, // 2: flinkgo.v1.RequestCheckpointOperationResponse.failure:type_name -> flinkgo.v1.ErrorInfo
 	0,  // 3: flinkgo.v1.Dispatcher.SubmitJob:input_type -> flinkgo.v1.SubmitJobRequest
 	4,  // 4: flinkgo.v1.Dispatcher.CancelJob:input_type -> flinkgo.v1.CancelJobRequest
 	6,  // 5: flinkgo.v1.Dispatcher.ListJobs:input_type -> flinkgo.v1.ListJobsRequest
@@ -1572,25 +1687,27 @@ var file_rpc_proto_dispatcher_proto_depIdxs = []int32{
 	18, // 11: flinkgo.v1.Dispatcher.RequestCheckpoints:input_type -> flinkgo.v1.RequestCheckpointsRequest
 	20, // 12: flinkgo.v1.Dispatcher.DisposeSavepoint:input_type -> flinkgo.v1.DisposeSavepointRequest
 	22, // 13: flinkgo.v1.Dispatcher.RescaleJob:input_type -> flinkgo.v1.RescaleJobRequest
-	24, // 14: flinkgo.v1.Dispatcher.ReportClientHeartbeat:input_type -> flinkgo.v1.ReportClientHeartbeatRequest
-	2,  // 15: flinkgo.v1.Dispatcher.RequestJobMaster:input_type -> flinkgo.v1.RequestJobMasterRequest
-	26, // 16: flinkgo.v1.Dispatcher.ShutDownCluster:input_type -> flinkgo.v1.ShutDownClusterRequest
-	1,  // 17: flinkgo.v1.Dispatcher.SubmitJob:output_type -> flinkgo.v1.SubmitJobResponse
-	5,  // 18: flinkgo.v1.Dispatcher.CancelJob:output_type -> flinkgo.v1.CancelJobResponse
-	7,  // 19: flinkgo.v1.Dispatcher.ListJobs:output_type -> flinkgo.v1.ListJobsResponse
-	9,  // 20: flinkgo.v1.Dispatcher.RequestJob:output_type -> flinkgo.v1.RequestJobResponse
-	11, // 21: flinkgo.v1.Dispatcher.RequestJobResult:output_type -> flinkgo.v1.RequestJobResultResponse
-	13, // 22: flinkgo.v1.Dispatcher.RequestClusterOverview:output_type -> flinkgo.v1.RequestClusterOverviewResponse
-	15, // 23: flinkgo.v1.Dispatcher.TriggerCheckpoint:output_type -> flinkgo.v1.TriggerCheckpointResponse
-	17, // 24: flinkgo.v1.Dispatcher.RequestCheckpointOperation:output_type -> flinkgo.v1.RequestCheckpointOperationResponse
-	19, // 25: flinkgo.v1.Dispatcher.RequestCheckpoints:output_type -> flinkgo.v1.RequestCheckpointsResponse
-	21, // 26: flinkgo.v1.Dispatcher.DisposeSavepoint:output_type -> flinkgo.v1.DisposeSavepointResponse
-	23, // 27: flinkgo.v1.Dispatcher.RescaleJob:output_type -> flinkgo.v1.RescaleJobResponse
-	25, // 28: flinkgo.v1.Dispatcher.ReportClientHeartbeat:output_type -> flinkgo.v1.ReportClientHeartbeatResponse
-	3,  // 29: flinkgo.v1.Dispatcher.RequestJobMaster:output_type -> flinkgo.v1.RequestJobMasterResponse
-	27, // 30: flinkgo.v1.Dispatcher.ShutDownCluster:output_type -> flinkgo.v1.ShutDownClusterResponse
-	17, // [17:31] is the sub-list for method output_type
-	3,  // [3:17] is the sub-list for method input_type
+	24, // 14: flinkgo.v1.Dispatcher.UpgradeJob:input_type -> flinkgo.v1.UpgradeJobRequest
+	26, // 15: flinkgo.v1.Dispatcher.ReportClientHeartbeat:input_type -> flinkgo.v1.ReportClientHeartbeatRequest
+	2,  // 16: flinkgo.v1.Dispatcher.RequestJobMaster:input_type -> flinkgo.v1.RequestJobMasterRequest
+	28, // 17: flinkgo.v1.Dispatcher.ShutDownCluster:input_type -> flinkgo.v1.ShutDownClusterRequest
+	1,  // 18: flinkgo.v1.Dispatcher.SubmitJob:output_type -> flinkgo.v1.SubmitJobResponse
+	5,  // 19: flinkgo.v1.Dispatcher.CancelJob:output_type -> flinkgo.v1.CancelJobResponse
+	7,  // 20: flinkgo.v1.Dispatcher.ListJobs:output_type -> flinkgo.v1.ListJobsResponse
+	9,  // 21: flinkgo.v1.Dispatcher.RequestJob:output_type -> flinkgo.v1.RequestJobResponse
+	11, // 22: flinkgo.v1.Dispatcher.RequestJobResult:output_type -> flinkgo.v1.RequestJobResultResponse
+	13, // 23: flinkgo.v1.Dispatcher.RequestClusterOverview:output_type -> flinkgo.v1.RequestClusterOverviewResponse
+	15, // 24: flinkgo.v1.Dispatcher.TriggerCheckpoint:output_type -> flinkgo.v1.TriggerCheckpointResponse
+	17, // 25: flinkgo.v1.Dispatcher.RequestCheckpointOperation:output_type -> flinkgo.v1.RequestCheckpointOperationResponse
+	19, // 26: flinkgo.v1.Dispatcher.RequestCheckpoints:output_type -> flinkgo.v1.RequestCheckpointsResponse
+	21, // 27: flinkgo.v1.Dispatcher.DisposeSavepoint:output_type -> flinkgo.v1.DisposeSavepointResponse
+	23, // 28: flinkgo.v1.Dispatcher.RescaleJob:output_type -> flinkgo.v1.RescaleJobResponse
+	25, // 29: flinkgo.v1.Dispatcher.UpgradeJob:output_type -> flinkgo.v1.UpgradeJobResponse
+	27, // 30: flinkgo.v1.Dispatcher.ReportClientHeartbeat:output_type -> flinkgo.v1.ReportClientHeartbeatResponse
+	3,  // 31: flinkgo.v1.Dispatcher.RequestJobMaster:output_type -> flinkgo.v1.RequestJobMasterResponse
+	29, // 32: flinkgo.v1.Dispatcher.ShutDownCluster:output_type -> flinkgo.v1.ShutDownClusterResponse
+	18, // [18:33] is the sub-list for method output_type
+	3,  // [3:18] is the sub-list for method input_type
 	3,  // [3:3] is the sub-list for extension type_name
 	3,  // [3:3] is the sub-list for extension extendee
 	0,  // [0:3] is the sub-list for field type_name
@@ -1608,7 +1725,7 @@ func file_rpc_proto_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rpc_proto_dispatcher_proto_rawDesc), len(file_rpc_proto_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -30,6 +30,7 @@ const (
 	Dispatcher_RequestCheckpoints_FullMethodName         = "/flinkgo.v1.Dispatcher/RequestCheckpoints"
 	Dispatcher_DisposeSavepoint_FullMethodName           = "/flinkgo.v1.Dispatcher/DisposeSavepoint"
 	Dispatcher_RescaleJob_FullMethodName                 = "/flinkgo.v1.Dispatcher/RescaleJob"
+	Dispatcher_UpgradeJob_FullMethodName                 = "/flinkgo.v1.Dispatcher/UpgradeJob"
 	Dispatcher_ReportClientHeartbeat_FullMethodName      = "/flinkgo.v1.Dispatcher/ReportClientHeartbeat"
 	Dispatcher_RequestJobMaster_FullMethodName           = "/flinkgo.v1.Dispatcher/RequestJobMaster"
 	Dispatcher_ShutDownCluster_FullMethodName            = "/flinkgo.v1.Dispatcher/ShutDownCluster"
@@ -61,6 +62,8 @@ type DispatcherClient interface {
 	// RescaleJob goes on with another graph of the same program from a checkpoint taken now. It answers at once and is
 	// an operation as TriggerCheckpoint is.
 	RescaleJob(ctx context.Context, in *RescaleJobRequest, opts ...grpc.CallOption) (*RescaleJobResponse, error)
+	// UpgradeJob switches a job to another program, or back to the previous one. It is an operation like RescaleJob.
+	UpgradeJob(ctx context.Context, in *UpgradeJobRequest, opts ...grpc.CallOption) (*UpgradeJobResponse, error)
 	// ReportClientHeartbeat says until when the client of a job can be taken to be there. A job that is to end with its client is cancelled then.
 	ReportClientHeartbeat(ctx context.Context, in *ReportClientHeartbeatRequest, opts ...grpc.CallOption) (*ReportClientHeartbeatResponse, error)
 	// RequestJobMaster answers where the JobMaster of a job is: how TaskManagers that run tasks of it find the one of a new leader.
@@ -188,6 +191,16 @@ func (c *dispatcherClient) RescaleJob(ctx context.Context, in *RescaleJobRequest
 	return out, nil
 }
 
+func (c *dispatcherClient) UpgradeJob(ctx context.Context, in *UpgradeJobRequest, opts ...grpc.CallOption) (*UpgradeJobResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UpgradeJobResponse)
+	err := c.cc.Invoke(ctx, Dispatcher_UpgradeJob_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *dispatcherClient) ReportClientHeartbeat(ctx context.Context, in *ReportClientHeartbeatRequest, opts ...grpc.CallOption) (*ReportClientHeartbeatResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReportClientHeartbeatResponse)
@@ -244,6 +257,8 @@ type DispatcherServer interface {
 	// RescaleJob goes on with another graph of the same program from a checkpoint taken now. It answers at once and is
 	// an operation as TriggerCheckpoint is.
 	RescaleJob(context.Context, *RescaleJobRequest) (*RescaleJobResponse, error)
+	// UpgradeJob switches a job to another program, or back to the previous one. It is an operation like RescaleJob.
+	UpgradeJob(context.Context, *UpgradeJobRequest) (*UpgradeJobResponse, error)
 	// ReportClientHeartbeat says until when the client of a job can be taken to be there. A job that is to end with its client is cancelled then.
 	ReportClientHeartbeat(context.Context, *ReportClientHeartbeatRequest) (*ReportClientHeartbeatResponse, error)
 	// RequestJobMaster answers where the JobMaster of a job is: how TaskManagers that run tasks of it find the one of a new leader.
@@ -293,6 +308,9 @@ func (UnimplementedDispatcherServer) DisposeSavepoint(context.Context, *DisposeS
 }
 func (UnimplementedDispatcherServer) RescaleJob(context.Context, *RescaleJobRequest) (*RescaleJobResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RescaleJob not implemented")
+}
+func (UnimplementedDispatcherServer) UpgradeJob(context.Context, *UpgradeJobRequest) (*UpgradeJobResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpgradeJob not implemented")
 }
 func (UnimplementedDispatcherServer) ReportClientHeartbeat(context.Context, *ReportClientHeartbeatRequest) (*ReportClientHeartbeatResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportClientHeartbeat not implemented")
@@ -522,6 +540,24 @@ func _Dispatcher_RescaleJob_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Dispatcher_UpgradeJob_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpgradeJobRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DispatcherServer).UpgradeJob(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Dispatcher_UpgradeJob_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DispatcherServer).UpgradeJob(ctx, req.(*UpgradeJobRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Dispatcher_ReportClientHeartbeat_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReportClientHeartbeatRequest)
 	if err := dec(in); err != nil {
@@ -626,6 +662,10 @@ var Dispatcher_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RescaleJob",
 			Handler:    _Dispatcher_RescaleJob_Handler,
+		},
+		{
+			MethodName: "UpgradeJob",
+			Handler:    _Dispatcher_UpgradeJob_Handler,
 		},
 		{
 			MethodName: "ReportClientHeartbeat",

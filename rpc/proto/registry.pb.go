@@ -1927,6 +1927,8 @@ type RegisteredJob struct {
 	Restarts        int64                  `protobuf:"varint,7,opt,name=restarts,proto3" json:"restarts,omitempty"`                                  // so far, as far as known
 	Refused         string                 `protobuf:"bytes,8,opt,name=refused,proto3" json:"refused,omitempty"`                                     // why it cannot be run, shown to people; the entry is kept
 	Exceptions      []byte                 `protobuf:"bytes,9,opt,name=exceptions,proto3" json:"exceptions,omitempty"`                               // JSON of the last of scheduler.ExceptionEntry, newest first, for people
+	Version         *JobVersion            `protobuf:"bytes,10,opt,name=version,proto3" json:"version,omitempty"`                                    // of job_graph; absent: the job was never upgraded
+	Previous        *JobVersion            `protobuf:"bytes,11,opt,name=previous,proto3" json:"previous,omitempty"`                                  // what a rollback returns to
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2024,6 +2026,105 @@ func (x *RegisteredJob) GetExceptions() []byte {
 	return nil
 }
 
+func (x *RegisteredJob) GetVersion() *JobVersion {
+	if x != nil {
+		return x.Version
+	}
+	return nil
+}
+
+func (x *RegisteredJob) GetPrevious() *JobVersion {
+	if x != nil {
+		return x.Previous
+	}
+	return nil
+}
+
+// JobVersion is a program that a job runs or ran.
+type JobVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        int32                  `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`  // 1 is the submitted one
+	Program       []byte                 `protobuf:"bytes,2,opt,name=program,proto3" json:"program,omitempty"` // SHA-256
+	ProgramName   string                 `protobuf:"bytes,3,opt,name=program_name,json=programName,proto3" json:"program_name,omitempty"`
+	SinceMillis   int64                  `protobuf:"varint,4,opt,name=since_millis,json=sinceMillis,proto3" json:"since_millis,omitempty"`
+	TriggerId     string                 `protobuf:"bytes,5,opt,name=trigger_id,json=triggerId,proto3" json:"trigger_id,omitempty"` // of the upgrade that installed it
+	JobGraph      []byte                 `protobuf:"bytes,6,opt,name=job_graph,json=jobGraph,proto3" json:"job_graph,omitempty"`    // of the previous version only
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobVersion) Reset() {
+	*x = JobVersion{}
+	mi := &file_rpc_proto_registry_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobVersion) ProtoMessage() {}
+
+func (x *JobVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_rpc_proto_registry_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobVersion.ProtoReflect.Descriptor instead.
+func (*JobVersion) Descriptor() ([]byte, []int) {
+	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *JobVersion) GetNumber() int32 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *JobVersion) GetProgram() []byte {
+	if x != nil {
+		return x.Program
+	}
+	return nil
+}
+
+func (x *JobVersion) GetProgramName() string {
+	if x != nil {
+		return x.ProgramName
+	}
+	return ""
+}
+
+func (x *JobVersion) GetSinceMillis() int64 {
+	if x != nil {
+		return x.SinceMillis
+	}
+	return 0
+}
+
+func (x *JobVersion) GetTriggerId() string {
+	if x != nil {
+		return x.TriggerId
+	}
+	return ""
+}
+
+func (x *JobVersion) GetJobGraph() []byte {
+	if x != nil {
+		return x.JobGraph
+	}
+	return nil
+}
+
 // CheckpointPointers are the completed checkpoints of a job.
 type CheckpointPointers struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -2046,7 +2147,7 @@ type CheckpointPointers struct {
 
 func (x *CheckpointPointers) Reset() {
 	*x = CheckpointPointers{}
-	mi := &file_rpc_proto_registry_proto_msgTypes[28]
+	mi := &file_rpc_proto_registry_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2159,7 @@ func (x *CheckpointPointers) String() string {
 func (*CheckpointPointers) ProtoMessage() {}
 
 func (x *CheckpointPointers) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_registry_proto_msgTypes[28]
+	mi := &file_rpc_proto_registry_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2172,7 @@ func (x *CheckpointPointers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointPointers.ProtoReflect.Descriptor instead.
 func (*CheckpointPointers) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{28}
+	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CheckpointPointers) GetCompleted() []*CheckpointPointer {
@@ -2161,7 +2262,7 @@ type VertexAttempts struct {
 
 func (x *VertexAttempts) Reset() {
 	*x = VertexAttempts{}
-	mi := &file_rpc_proto_registry_proto_msgTypes[29]
+	mi := &file_rpc_proto_registry_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2173,7 +2274,7 @@ func (x *VertexAttempts) String() string {
 func (*VertexAttempts) ProtoMessage() {}
 
 func (x *VertexAttempts) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_registry_proto_msgTypes[29]
+	mi := &file_rpc_proto_registry_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2186,7 +2287,7 @@ func (x *VertexAttempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VertexAttempts.ProtoReflect.Descriptor instead.
 func (*VertexAttempts) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{29}
+	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *VertexAttempts) GetVertex() []byte {
@@ -2214,7 +2315,7 @@ type AttemptRun struct {
 
 func (x *AttemptRun) Reset() {
 	*x = AttemptRun{}
-	mi := &file_rpc_proto_registry_proto_msgTypes[30]
+	mi := &file_rpc_proto_registry_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2226,7 +2327,7 @@ func (x *AttemptRun) String() string {
 func (*AttemptRun) ProtoMessage() {}
 
 func (x *AttemptRun) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_registry_proto_msgTypes[30]
+	mi := &file_rpc_proto_registry_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2239,7 +2340,7 @@ func (x *AttemptRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttemptRun.ProtoReflect.Descriptor instead.
 func (*AttemptRun) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{30}
+	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AttemptRun) GetCount() int32 {
@@ -2279,7 +2380,7 @@ type CheckpointPointer struct {
 
 func (x *CheckpointPointer) Reset() {
 	*x = CheckpointPointer{}
-	mi := &file_rpc_proto_registry_proto_msgTypes[31]
+	mi := &file_rpc_proto_registry_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2291,7 +2392,7 @@ func (x *CheckpointPointer) String() string {
 func (*CheckpointPointer) ProtoMessage() {}
 
 func (x *CheckpointPointer) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_registry_proto_msgTypes[31]
+	mi := &file_rpc_proto_registry_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2304,7 +2405,7 @@ func (x *CheckpointPointer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointPointer.ProtoReflect.Descriptor instead.
 func (*CheckpointPointer) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{31}
+	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CheckpointPointer) GetCheckpoint() int64 {
@@ -2373,7 +2474,7 @@ type FinishedSubtasks struct {
 
 func (x *FinishedSubtasks) Reset() {
 	*x = FinishedSubtasks{}
-	mi := &file_rpc_proto_registry_proto_msgTypes[32]
+	mi := &file_rpc_proto_registry_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2385,7 +2486,7 @@ func (x *FinishedSubtasks) String() string {
 func (*FinishedSubtasks) ProtoMessage() {}
 
 func (x *FinishedSubtasks) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_registry_proto_msgTypes[32]
+	mi := &file_rpc_proto_registry_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2398,7 +2499,7 @@ func (x *FinishedSubtasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishedSubtasks.ProtoReflect.Descriptor instead.
 func (*FinishedSubtasks) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{32}
+	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FinishedSubtasks) GetVertex() []byte {
@@ -2428,7 +2529,7 @@ type RegisteredOperation struct {
 
 func (x *RegisteredOperation) Reset() {
 	*x = RegisteredOperation{}
-	mi := &file_rpc_proto_registry_proto_msgTypes[33]
+	mi := &file_rpc_proto_registry_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2440,7 +2541,7 @@ func (x *RegisteredOperation) String() string {
 func (*RegisteredOperation) ProtoMessage() {}
 
 func (x *RegisteredOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_registry_proto_msgTypes[33]
+	mi := &file_rpc_proto_registry_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2453,7 +2554,7 @@ func (x *RegisteredOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisteredOperation.ProtoReflect.Descriptor instead.
 func (*RegisteredOperation) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{33}
+	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RegisteredOperation) GetSubject() string {
@@ -2488,7 +2589,7 @@ type RegisteredUpload struct {
 
 func (x *RegisteredUpload) Reset() {
 	*x = RegisteredUpload{}
-	mi := &file_rpc_proto_registry_proto_msgTypes[34]
+	mi := &file_rpc_proto_registry_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2500,7 +2601,7 @@ func (x *RegisteredUpload) String() string {
 func (*RegisteredUpload) ProtoMessage() {}
 
 func (x *RegisteredUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_registry_proto_msgTypes[34]
+	mi := &file_rpc_proto_registry_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2513,7 +2614,7 @@ func (x *RegisteredUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisteredUpload.ProtoReflect.Descriptor instead.
 func (*RegisteredUpload) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{34}
+	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RegisteredUpload) GetProgram() []byte {
@@ -2546,7 +2647,7 @@ type RegisteredResult struct {
 
 func (x *RegisteredResult) Reset() {
 	*x = RegisteredResult{}
-	mi := &file_rpc_proto_registry_proto_msgTypes[35]
+	mi := &file_rpc_proto_registry_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2558,7 +2659,7 @@ func (x *RegisteredResult) String() string {
 func (*RegisteredResult) ProtoMessage() {}
 
 func (x *RegisteredResult) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_registry_proto_msgTypes[35]
+	mi := &file_rpc_proto_registry_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2571,7 +2672,7 @@ func (x *RegisteredResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisteredResult.ProtoReflect.Descriptor instead.
 func (*RegisteredResult) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{35}
+	return file_rpc_proto_registry_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RegisteredResult) GetDigest() []byte {
@@ -2759,7 +2860,7 @@ const file_rpc_proto_registry_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12\x16\n" +
 	"\x06fenced\x18\x03 \x01(\bR\x06fenced\x12\x16\n" +
-	"\x06failed\x18\x04 \x03(\x05R\x06failed\"\xb7\x02\n" +
+	"\x06failed\x18\x04 \x03(\x05R\x06failed\"\x9d\x03\n" +
 	"\rRegisteredJob\x12\x1b\n" +
 	"\tjob_graph\x18\x01 \x01(\fR\bjobGraph\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12)\n" +
@@ -2771,7 +2872,19 @@ const file_rpc_proto_registry_proto_rawDesc = "" +
 	"\arefused\x18\b \x01(\tR\arefused\x12\x1e\n" +
 	"\n" +
 	"exceptions\x18\t \x01(\fR\n" +
-	"exceptions\"\x9c\x03\n" +
+	"exceptions\x120\n" +
+	"\aversion\x18\n" +
+	" \x01(\v2\x16.flinkgo.v1.JobVersionR\aversion\x122\n" +
+	"\bprevious\x18\v \x01(\v2\x16.flinkgo.v1.JobVersionR\bprevious\"\xc0\x01\n" +
+	"\n" +
+	"JobVersion\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x05R\x06number\x12\x18\n" +
+	"\aprogram\x18\x02 \x01(\fR\aprogram\x12!\n" +
+	"\fprogram_name\x18\x03 \x01(\tR\vprogramName\x12!\n" +
+	"\fsince_millis\x18\x04 \x01(\x03R\vsinceMillis\x12\x1d\n" +
+	"\n" +
+	"trigger_id\x18\x05 \x01(\tR\ttriggerId\x12\x1b\n" +
+	"\tjob_graph\x18\x06 \x01(\fR\bjobGraph\"\x9c\x03\n" +
 	"\x12CheckpointPointers\x12;\n" +
 	"\tcompleted\x18\x01 \x03(\v2\x1d.flinkgo.v1.CheckpointPointerR\tcompleted\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x03R\x04next\x128\n" +
@@ -2857,7 +2970,7 @@ func file_rpc_proto_registry_proto_rawDescGZIP() []byte {
 }
 
 var file_rpc_proto_registry_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_rpc_proto_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_rpc_proto_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_rpc_proto_registry_proto_goTypes = []any{
 	(RegistryKind)(0),                          // 0: flinkgo.v1.RegistryKind
 	(*RegistryKey)(nil),                        // 1: flinkgo.v1.RegistryKey
@@ -2888,16 +3001,17 @@ var file_rpc_proto_registry_proto_goTypes = []any{
 	(*RegistryOutcomes)(nil),                   // 26: flinkgo.v1.RegistryOutcomes
 	(*RegistryOutcome)(nil),                    // 27: flinkgo.v1.RegistryOutcome
 	(*RegisteredJob)(nil),                      // 28: flinkgo.v1.RegisteredJob
-	(*CheckpointPointers)(nil),                 // 29: flinkgo.v1.CheckpointPointers
-	(*VertexAttempts)(nil),                     // 30: flinkgo.v1.VertexAttempts
-	(*AttemptRun)(nil),                         // 31: flinkgo.v1.AttemptRun
-	(*CheckpointPointer)(nil),                  // 32: flinkgo.v1.CheckpointPointer
-	(*FinishedSubtasks)(nil),                   // 33: flinkgo.v1.FinishedSubtasks
-	(*RegisteredOperation)(nil),                // 34: flinkgo.v1.RegisteredOperation
-	(*RegisteredUpload)(nil),                   // 35: flinkgo.v1.RegisteredUpload
-	(*RegisteredResult)(nil),                   // 36: flinkgo.v1.RegisteredResult
-	(*ErrorInfo)(nil),                          // 37: flinkgo.v1.ErrorInfo
-	(*RequestCheckpointOperationResponse)(nil), // 38: flinkgo.v1.RequestCheckpointOperationResponse
+	(*JobVersion)(nil),                         // 29: flinkgo.v1.JobVersion
+	(*CheckpointPointers)(nil),                 // 30: flinkgo.v1.CheckpointPointers
+	(*VertexAttempts)(nil),                     // 31: flinkgo.v1.VertexAttempts
+	(*AttemptRun)(nil),                         // 32: flinkgo.v1.AttemptRun
+	(*CheckpointPointer)(nil),                  // 33: flinkgo.v1.CheckpointPointer
+	(*FinishedSubtasks)(nil),                   // 34: flinkgo.v1.FinishedSubtasks
+	(*RegisteredOperation)(nil),                // 35: flinkgo.v1.RegisteredOperation
+	(*RegisteredUpload)(nil),                   // 36: flinkgo.v1.RegisteredUpload
+	(*RegisteredResult)(nil),                   // 37: flinkgo.v1.RegisteredResult
+	(*ErrorInfo)(nil),                          // 38: flinkgo.v1.ErrorInfo
+	(*RequestCheckpointOperationResponse)(nil), // 39: flinkgo.v1.RequestCheckpointOperationResponse
 }
 var file_rpc_proto_registry_proto_depIdxs = []int32{
 	0,  // 0: flinkgo.v1.RegistryKey.kind:type_name -> flinkgo.v1.RegistryKind
@@ -2926,33 +3040,35 @@ var file_rpc_proto_registry_proto_depIdxs = []int32{
 	26, // 23: flinkgo.v1.RegistrySnapshot.outcomes:type_name -> flinkgo.v1.RegistryOutcomes
 	14, // 24: flinkgo.v1.RegistryState.leader:type_name -> flinkgo.v1.RegistryLeader
 	27, // 25: flinkgo.v1.RegistryOutcomes.outcomes:type_name -> flinkgo.v1.RegistryOutcome
-	37, // 26: flinkgo.v1.RegisteredJob.failing:type_name -> flinkgo.v1.ErrorInfo
-	32, // 27: flinkgo.v1.CheckpointPointers.completed:type_name -> flinkgo.v1.CheckpointPointer
-	33, // 28: flinkgo.v1.CheckpointPointers.finished:type_name -> flinkgo.v1.FinishedSubtasks
-	30, // 29: flinkgo.v1.CheckpointPointers.attempts:type_name -> flinkgo.v1.VertexAttempts
-	31, // 30: flinkgo.v1.VertexAttempts.runs:type_name -> flinkgo.v1.AttemptRun
-	38, // 31: flinkgo.v1.RegisteredOperation.outcome:type_name -> flinkgo.v1.RequestCheckpointOperationResponse
-	28, // 32: flinkgo.v1.RegisteredResult.last:type_name -> flinkgo.v1.RegisteredJob
-	29, // 33: flinkgo.v1.RegisteredResult.checkpoints:type_name -> flinkgo.v1.CheckpointPointers
-	8,  // 34: flinkgo.v1.Registry.CommitCommand:input_type -> flinkgo.v1.CommitCommandRequest
-	10, // 35: flinkgo.v1.Registry.ReadEntries:input_type -> flinkgo.v1.ReadEntriesRequest
-	12, // 36: flinkgo.v1.Registry.WatchEntries:input_type -> flinkgo.v1.WatchEntriesRequest
-	15, // 37: flinkgo.v1.Registry.RequestLeader:input_type -> flinkgo.v1.RequestLeaderRequest
-	18, // 38: flinkgo.v1.Registry.RequestMembers:input_type -> flinkgo.v1.RequestMembersRequest
-	20, // 39: flinkgo.v1.Registry.ChangeMembers:input_type -> flinkgo.v1.ChangeMembersRequest
-	22, // 40: flinkgo.v1.Registry.FetchBlob:input_type -> flinkgo.v1.FetchBlobRequest
-	9,  // 41: flinkgo.v1.Registry.CommitCommand:output_type -> flinkgo.v1.CommitCommandResponse
-	11, // 42: flinkgo.v1.Registry.ReadEntries:output_type -> flinkgo.v1.ReadEntriesResponse
-	13, // 43: flinkgo.v1.Registry.WatchEntries:output_type -> flinkgo.v1.WatchEntriesResponse
-	16, // 44: flinkgo.v1.Registry.RequestLeader:output_type -> flinkgo.v1.RequestLeaderResponse
-	19, // 45: flinkgo.v1.Registry.RequestMembers:output_type -> flinkgo.v1.RequestMembersResponse
-	21, // 46: flinkgo.v1.Registry.ChangeMembers:output_type -> flinkgo.v1.ChangeMembersResponse
-	23, // 47: flinkgo.v1.Registry.FetchBlob:output_type -> flinkgo.v1.FetchBlobResponse
-	41, // [41:48] is the sub-list for method output_type
-	34, // [34:41] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	38, // 26: flinkgo.v1.RegisteredJob.failing:type_name -> flinkgo.v1.ErrorInfo
+	29, // 27: flinkgo.v1.RegisteredJob.version:type_name -> flinkgo.v1.JobVersion
+	29, // 28: flinkgo.v1.RegisteredJob.previous:type_name -> flinkgo.v1.JobVersion
+	33, // 29: flinkgo.v1.CheckpointPointers.completed:type_name -> flinkgo.v1.CheckpointPointer
+	34, // 30: flinkgo.v1.CheckpointPointers.finished:type_name -> flinkgo.v1.FinishedSubtasks
+	31, // 31: flinkgo.v1.CheckpointPointers.attempts:type_name -> flinkgo.v1.VertexAttempts
+	32, // 32: flinkgo.v1.VertexAttempts.runs:type_name -> flinkgo.v1.AttemptRun
+	39, // 33: flinkgo.v1.RegisteredOperation.outcome:type_name -> flinkgo.v1.RequestCheckpointOperationResponse
+	28, // 34: flinkgo.v1.RegisteredResult.last:type_name -> flinkgo.v1.RegisteredJob
+	30, // 35: flinkgo.v1.RegisteredResult.checkpoints:type_name -> flinkgo.v1.CheckpointPointers
+	8,  // 36: flinkgo.v1.Registry.CommitCommand:input_type -> flinkgo.v1.CommitCommandRequest
+	10, // 37: flinkgo.v1.Registry.ReadEntries:input_type -> flinkgo.v1.ReadEntriesRequest
+	12, // 38: flinkgo.v1.Registry.WatchEntries:input_type -> flinkgo.v1.WatchEntriesRequest
+	15, // 39: flinkgo.v1.Registry.RequestLeader:input_type -> flinkgo.v1.RequestLeaderRequest
+	18, // 40: flinkgo.v1.Registry.RequestMembers:input_type -> flinkgo.v1.RequestMembersRequest
+	20, // 41: flinkgo.v1.Registry.ChangeMembers:input_type -> flinkgo.v1.ChangeMembersRequest
+	22, // 42: flinkgo.v1.Registry.FetchBlob:input_type -> flinkgo.v1.FetchBlobRequest
+	9,  // 43: flinkgo.v1.Registry.CommitCommand:output_type -> flinkgo.v1.CommitCommandResponse
+	11, // 44: flinkgo.v1.Registry.ReadEntries:output_type -> flinkgo.v1.ReadEntriesResponse
+	13, // 45: flinkgo.v1.Registry.WatchEntries:output_type -> flinkgo.v1.WatchEntriesResponse
+	16, // 46: flinkgo.v1.Registry.RequestLeader:output_type -> flinkgo.v1.RequestLeaderResponse
+	19, // 47: flinkgo.v1.Registry.RequestMembers:output_type -> flinkgo.v1.RequestMembersResponse
+	21, // 48: flinkgo.v1.Registry.ChangeMembers:output_type -> flinkgo.v1.ChangeMembersResponse
+	23, // 49: flinkgo.v1.Registry.FetchBlob:output_type -> flinkgo.v1.FetchBlobResponse
+	43, // [43:50] is the sub-list for method output_type
+	36, // [36:43] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_rpc_proto_registry_proto_init() }
@@ -2984,7 +3100,7 @@ func file_rpc_proto_registry_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rpc_proto_registry_proto_rawDesc), len(file_rpc_proto_registry_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -559,6 +559,254 @@ func (*SubmitTasksResponse) Descriptor() ([]byte, []int) {
 	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{6}
 }
 
+type PrepareWorkerRequest struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	JobId          []byte                 `protobuf:"bytes,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	JobMasterToken []byte                 `protobuf:"bytes,2,opt,name=job_master_token,json=jobMasterToken,proto3" json:"job_master_token,omitempty"`
+	Id             string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`                             // of the upgrade or rescale
+	JobGraph       []byte                 `protobuf:"bytes,4,opt,name=job_graph,json=jobGraph,proto3" json:"job_graph,omitempty"` // JSON of graph.JobGraph; empty: the worker of this id is not needed
+	BlobAddress    string                 `protobuf:"bytes,5,opt,name=blob_address,json=blobAddress,proto3" json:"blob_address,omitempty"`
+	DataSecret     []byte                 `protobuf:"bytes,6,opt,name=data_secret,json=dataSecret,proto3" json:"data_secret,omitempty"` // never logged
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *PrepareWorkerRequest) Reset() {
+	*x = PrepareWorkerRequest{}
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrepareWorkerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrepareWorkerRequest) ProtoMessage() {}
+
+func (x *PrepareWorkerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrepareWorkerRequest.ProtoReflect.Descriptor instead.
+func (*PrepareWorkerRequest) Descriptor() ([]byte, []int) {
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *PrepareWorkerRequest) GetJobId() []byte {
+	if x != nil {
+		return x.JobId
+	}
+	return nil
+}
+
+func (x *PrepareWorkerRequest) GetJobMasterToken() []byte {
+	if x != nil {
+		return x.JobMasterToken
+	}
+	return nil
+}
+
+func (x *PrepareWorkerRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *PrepareWorkerRequest) GetJobGraph() []byte {
+	if x != nil {
+		return x.JobGraph
+	}
+	return nil
+}
+
+func (x *PrepareWorkerRequest) GetBlobAddress() string {
+	if x != nil {
+		return x.BlobAddress
+	}
+	return ""
+}
+
+func (x *PrepareWorkerRequest) GetDataSecret() []byte {
+	if x != nil {
+		return x.DataSecret
+	}
+	return nil
+}
+
+type PrepareWorkerResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Failure       *ErrorInfo             `protobuf:"bytes,1,opt,name=failure,proto3" json:"failure,omitempty"` // absent: the worker is ready
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PrepareWorkerResponse) Reset() {
+	*x = PrepareWorkerResponse{}
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PrepareWorkerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PrepareWorkerResponse) ProtoMessage() {}
+
+func (x *PrepareWorkerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PrepareWorkerResponse.ProtoReflect.Descriptor instead.
+func (*PrepareWorkerResponse) Descriptor() ([]byte, []int) {
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PrepareWorkerResponse) GetFailure() *ErrorInfo {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
+}
+
+type HandOverSlotsRequest struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	JobId             []byte                 `protobuf:"bytes,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	Predecessors      [][]byte               `protobuf:"bytes,2,rep,name=predecessors,proto3" json:"predecessors,omitempty"` // tokens of the JobMasters that may hold the slots
+	JobMasterAddress  string                 `protobuf:"bytes,3,opt,name=job_master_address,json=jobMasterAddress,proto3" json:"job_master_address,omitempty"`
+	JobMasterEndpoint string                 `protobuf:"bytes,4,opt,name=job_master_endpoint,json=jobMasterEndpoint,proto3" json:"job_master_endpoint,omitempty"`
+	JobMasterToken    []byte                 `protobuf:"bytes,5,opt,name=job_master_token,json=jobMasterToken,proto3" json:"job_master_token,omitempty"`
+	Prepared          string                 `protobuf:"bytes,6,opt,name=prepared,proto3" json:"prepared,omitempty"` // id of the prepared worker that takes over; "": none
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *HandOverSlotsRequest) Reset() {
+	*x = HandOverSlotsRequest{}
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandOverSlotsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandOverSlotsRequest) ProtoMessage() {}
+
+func (x *HandOverSlotsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandOverSlotsRequest.ProtoReflect.Descriptor instead.
+func (*HandOverSlotsRequest) Descriptor() ([]byte, []int) {
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *HandOverSlotsRequest) GetJobId() []byte {
+	if x != nil {
+		return x.JobId
+	}
+	return nil
+}
+
+func (x *HandOverSlotsRequest) GetPredecessors() [][]byte {
+	if x != nil {
+		return x.Predecessors
+	}
+	return nil
+}
+
+func (x *HandOverSlotsRequest) GetJobMasterAddress() string {
+	if x != nil {
+		return x.JobMasterAddress
+	}
+	return ""
+}
+
+func (x *HandOverSlotsRequest) GetJobMasterEndpoint() string {
+	if x != nil {
+		return x.JobMasterEndpoint
+	}
+	return ""
+}
+
+func (x *HandOverSlotsRequest) GetJobMasterToken() []byte {
+	if x != nil {
+		return x.JobMasterToken
+	}
+	return nil
+}
+
+func (x *HandOverSlotsRequest) GetPrepared() string {
+	if x != nil {
+		return x.Prepared
+	}
+	return ""
+}
+
+type HandOverSlotsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HandOverSlotsResponse) Reset() {
+	*x = HandOverSlotsResponse{}
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HandOverSlotsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HandOverSlotsResponse) ProtoMessage() {}
+
+func (x *HandOverSlotsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HandOverSlotsResponse.ProtoReflect.Descriptor instead.
+func (*HandOverSlotsResponse) Descriptor() ([]byte, []int) {
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{10}
+}
+
 type CancelTasksRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	JobId          []byte                 `protobuf:"bytes,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
@@ -570,7 +818,7 @@ type CancelTasksRequest struct {
 
 func (x *CancelTasksRequest) Reset() {
 	*x = CancelTasksRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[7]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -582,7 +830,7 @@ func (x *CancelTasksRequest) String() string {
 func (*CancelTasksRequest) ProtoMessage() {}
 
 func (x *CancelTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[7]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -595,7 +843,7 @@ func (x *CancelTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTasksRequest.ProtoReflect.Descriptor instead.
 func (*CancelTasksRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{7}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CancelTasksRequest) GetJobId() []byte {
@@ -627,7 +875,7 @@ type CancelTasksResponse struct {
 
 func (x *CancelTasksResponse) Reset() {
 	*x = CancelTasksResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[8]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +887,7 @@ func (x *CancelTasksResponse) String() string {
 func (*CancelTasksResponse) ProtoMessage() {}
 
 func (x *CancelTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[8]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +900,7 @@ func (x *CancelTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTasksResponse.ProtoReflect.Descriptor instead.
 func (*CancelTasksResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{8}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{12}
 }
 
 type FreeSlotRequest struct {
@@ -666,7 +914,7 @@ type FreeSlotRequest struct {
 
 func (x *FreeSlotRequest) Reset() {
 	*x = FreeSlotRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[9]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -678,7 +926,7 @@ func (x *FreeSlotRequest) String() string {
 func (*FreeSlotRequest) ProtoMessage() {}
 
 func (x *FreeSlotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[9]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -691,7 +939,7 @@ func (x *FreeSlotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeSlotRequest.ProtoReflect.Descriptor instead.
 func (*FreeSlotRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{9}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FreeSlotRequest) GetAllocationId() []byte {
@@ -723,7 +971,7 @@ type FreeSlotResponse struct {
 
 func (x *FreeSlotResponse) Reset() {
 	*x = FreeSlotResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[10]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +983,7 @@ func (x *FreeSlotResponse) String() string {
 func (*FreeSlotResponse) ProtoMessage() {}
 
 func (x *FreeSlotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[10]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +996,7 @@ func (x *FreeSlotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreeSlotResponse.ProtoReflect.Descriptor instead.
 func (*FreeSlotResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{10}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{14}
 }
 
 type DeliverOperatorEventsRequest struct {
@@ -762,7 +1010,7 @@ type DeliverOperatorEventsRequest struct {
 
 func (x *DeliverOperatorEventsRequest) Reset() {
 	*x = DeliverOperatorEventsRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[11]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +1022,7 @@ func (x *DeliverOperatorEventsRequest) String() string {
 func (*DeliverOperatorEventsRequest) ProtoMessage() {}
 
 func (x *DeliverOperatorEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[11]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +1035,7 @@ func (x *DeliverOperatorEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverOperatorEventsRequest.ProtoReflect.Descriptor instead.
 func (*DeliverOperatorEventsRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{11}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeliverOperatorEventsRequest) GetJobId() []byte {
@@ -819,7 +1067,7 @@ type DeliverOperatorEventsResponse struct {
 
 func (x *DeliverOperatorEventsResponse) Reset() {
 	*x = DeliverOperatorEventsResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[12]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +1079,7 @@ func (x *DeliverOperatorEventsResponse) String() string {
 func (*DeliverOperatorEventsResponse) ProtoMessage() {}
 
 func (x *DeliverOperatorEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[12]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +1092,7 @@ func (x *DeliverOperatorEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverOperatorEventsResponse.ProtoReflect.Descriptor instead.
 func (*DeliverOperatorEventsResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{12}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{16}
 }
 
 type CheckpointTasksRequest struct {
@@ -864,7 +1112,7 @@ type CheckpointTasksRequest struct {
 
 func (x *CheckpointTasksRequest) Reset() {
 	*x = CheckpointTasksRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[13]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -876,7 +1124,7 @@ func (x *CheckpointTasksRequest) String() string {
 func (*CheckpointTasksRequest) ProtoMessage() {}
 
 func (x *CheckpointTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[13]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -889,7 +1137,7 @@ func (x *CheckpointTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointTasksRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointTasksRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{13}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CheckpointTasksRequest) GetJobId() []byte {
@@ -981,7 +1229,7 @@ type CheckpointCompleted struct {
 
 func (x *CheckpointCompleted) Reset() {
 	*x = CheckpointCompleted{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[14]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -993,7 +1241,7 @@ func (x *CheckpointCompleted) String() string {
 func (*CheckpointCompleted) ProtoMessage() {}
 
 func (x *CheckpointCompleted) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[14]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1006,7 +1254,7 @@ func (x *CheckpointCompleted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCompleted.ProtoReflect.Descriptor instead.
 func (*CheckpointCompleted) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{14}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckpointCompleted) GetCheckpoint() int64 {
@@ -1047,7 +1295,7 @@ type CheckpointAborted struct {
 
 func (x *CheckpointAborted) Reset() {
 	*x = CheckpointAborted{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[15]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1307,7 @@ func (x *CheckpointAborted) String() string {
 func (*CheckpointAborted) ProtoMessage() {}
 
 func (x *CheckpointAborted) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[15]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1320,7 @@ func (x *CheckpointAborted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointAborted.ProtoReflect.Descriptor instead.
 func (*CheckpointAborted) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{15}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckpointAborted) GetCheckpoint() int64 {
@@ -1097,7 +1345,7 @@ type CheckpointTasksResponse struct {
 
 func (x *CheckpointTasksResponse) Reset() {
 	*x = CheckpointTasksResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[16]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1357,7 @@ func (x *CheckpointTasksResponse) String() string {
 func (*CheckpointTasksResponse) ProtoMessage() {}
 
 func (x *CheckpointTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[16]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1370,7 @@ func (x *CheckpointTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointTasksResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointTasksResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{16}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{20}
 }
 
 type HeartbeatFromResourceManagerRequest struct {
@@ -1135,7 +1383,7 @@ type HeartbeatFromResourceManagerRequest struct {
 
 func (x *HeartbeatFromResourceManagerRequest) Reset() {
 	*x = HeartbeatFromResourceManagerRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[17]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1147,7 +1395,7 @@ func (x *HeartbeatFromResourceManagerRequest) String() string {
 func (*HeartbeatFromResourceManagerRequest) ProtoMessage() {}
 
 func (x *HeartbeatFromResourceManagerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[17]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1160,7 +1408,7 @@ func (x *HeartbeatFromResourceManagerRequest) ProtoReflect() protoreflect.Messag
 
 // Deprecated: Use HeartbeatFromResourceManagerRequest.ProtoReflect.Descriptor instead.
 func (*HeartbeatFromResourceManagerRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{17}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *HeartbeatFromResourceManagerRequest) GetResourceManagerToken() []byte {
@@ -1188,7 +1436,7 @@ type HeartbeatFromResourceManagerResponse struct {
 
 func (x *HeartbeatFromResourceManagerResponse) Reset() {
 	*x = HeartbeatFromResourceManagerResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[18]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1448,7 @@ func (x *HeartbeatFromResourceManagerResponse) String() string {
 func (*HeartbeatFromResourceManagerResponse) ProtoMessage() {}
 
 func (x *HeartbeatFromResourceManagerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[18]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1461,7 @@ func (x *HeartbeatFromResourceManagerResponse) ProtoReflect() protoreflect.Messa
 
 // Deprecated: Use HeartbeatFromResourceManagerResponse.ProtoReflect.Descriptor instead.
 func (*HeartbeatFromResourceManagerResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{18}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *HeartbeatFromResourceManagerResponse) GetSlots() *SlotReport {
@@ -1246,7 +1494,7 @@ type DisconnectResourceManagerRequest struct {
 
 func (x *DisconnectResourceManagerRequest) Reset() {
 	*x = DisconnectResourceManagerRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[19]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1506,7 @@ func (x *DisconnectResourceManagerRequest) String() string {
 func (*DisconnectResourceManagerRequest) ProtoMessage() {}
 
 func (x *DisconnectResourceManagerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[19]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1519,7 @@ func (x *DisconnectResourceManagerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectResourceManagerRequest.ProtoReflect.Descriptor instead.
 func (*DisconnectResourceManagerRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{19}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DisconnectResourceManagerRequest) GetCause() string {
@@ -1289,7 +1537,7 @@ type DisconnectResourceManagerResponse struct {
 
 func (x *DisconnectResourceManagerResponse) Reset() {
 	*x = DisconnectResourceManagerResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[20]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1549,7 @@ func (x *DisconnectResourceManagerResponse) String() string {
 func (*DisconnectResourceManagerResponse) ProtoMessage() {}
 
 func (x *DisconnectResourceManagerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[20]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1562,7 @@ func (x *DisconnectResourceManagerResponse) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use DisconnectResourceManagerResponse.ProtoReflect.Descriptor instead.
 func (*DisconnectResourceManagerResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{20}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{24}
 }
 
 type JobMasterLostRequest struct {
@@ -1329,7 +1577,7 @@ type JobMasterLostRequest struct {
 
 func (x *JobMasterLostRequest) Reset() {
 	*x = JobMasterLostRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[21]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1589,7 @@ func (x *JobMasterLostRequest) String() string {
 func (*JobMasterLostRequest) ProtoMessage() {}
 
 func (x *JobMasterLostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[21]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1602,7 @@ func (x *JobMasterLostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobMasterLostRequest.ProtoReflect.Descriptor instead.
 func (*JobMasterLostRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{21}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobMasterLostRequest) GetJobId() []byte {
@@ -1393,7 +1641,7 @@ type JobMasterLostResponse struct {
 
 func (x *JobMasterLostResponse) Reset() {
 	*x = JobMasterLostResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[22]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1653,7 @@ func (x *JobMasterLostResponse) String() string {
 func (*JobMasterLostResponse) ProtoMessage() {}
 
 func (x *JobMasterLostResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[22]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1666,7 @@ func (x *JobMasterLostResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobMasterLostResponse.ProtoReflect.Descriptor instead.
 func (*JobMasterLostResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{22}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{26}
 }
 
 type ListLogsRequest struct {
@@ -1429,7 +1677,7 @@ type ListLogsRequest struct {
 
 func (x *ListLogsRequest) Reset() {
 	*x = ListLogsRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[23]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1689,7 @@ func (x *ListLogsRequest) String() string {
 func (*ListLogsRequest) ProtoMessage() {}
 
 func (x *ListLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[23]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1702,7 @@ func (x *ListLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLogsRequest.ProtoReflect.Descriptor instead.
 func (*ListLogsRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{23}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{27}
 }
 
 type ListLogsResponse struct {
@@ -1467,7 +1715,7 @@ type ListLogsResponse struct {
 
 func (x *ListLogsResponse) Reset() {
 	*x = ListLogsResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[24]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1479,7 +1727,7 @@ func (x *ListLogsResponse) String() string {
 func (*ListLogsResponse) ProtoMessage() {}
 
 func (x *ListLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[24]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1492,7 +1740,7 @@ func (x *ListLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLogsResponse.ProtoReflect.Descriptor instead.
 func (*ListLogsResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{24}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListLogsResponse) GetFiles() []*LogFile {
@@ -1520,7 +1768,7 @@ type LogFile struct {
 
 func (x *LogFile) Reset() {
 	*x = LogFile{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[25]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1780,7 @@ func (x *LogFile) String() string {
 func (*LogFile) ProtoMessage() {}
 
 func (x *LogFile) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[25]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1793,7 @@ func (x *LogFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogFile.ProtoReflect.Descriptor instead.
 func (*LogFile) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{25}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LogFile) GetName() string {
@@ -1580,7 +1828,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[26]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1592,7 +1840,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[26]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1605,7 +1853,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{26}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReadLogRequest) GetName() string {
@@ -1638,7 +1886,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[27]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1898,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[27]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1911,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{27}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LogChunk) GetData() []byte {
@@ -1681,7 +1929,7 @@ type RequestThreadDumpRequest struct {
 
 func (x *RequestThreadDumpRequest) Reset() {
 	*x = RequestThreadDumpRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[28]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +1941,7 @@ func (x *RequestThreadDumpRequest) String() string {
 func (*RequestThreadDumpRequest) ProtoMessage() {}
 
 func (x *RequestThreadDumpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[28]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +1954,7 @@ func (x *RequestThreadDumpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestThreadDumpRequest.ProtoReflect.Descriptor instead.
 func (*RequestThreadDumpRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{28}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{32}
 }
 
 type RequestThreadDumpResponse struct {
@@ -1718,7 +1966,7 @@ type RequestThreadDumpResponse struct {
 
 func (x *RequestThreadDumpResponse) Reset() {
 	*x = RequestThreadDumpResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[29]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1730,7 +1978,7 @@ func (x *RequestThreadDumpResponse) String() string {
 func (*RequestThreadDumpResponse) ProtoMessage() {}
 
 func (x *RequestThreadDumpResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[29]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1743,7 +1991,7 @@ func (x *RequestThreadDumpResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestThreadDumpResponse.ProtoReflect.Descriptor instead.
 func (*RequestThreadDumpResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{29}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RequestThreadDumpResponse) GetDump() string {
@@ -1770,7 +2018,7 @@ type InspectTasksRequest struct {
 
 func (x *InspectTasksRequest) Reset() {
 	*x = InspectTasksRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[30]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +2030,7 @@ func (x *InspectTasksRequest) String() string {
 func (*InspectTasksRequest) ProtoMessage() {}
 
 func (x *InspectTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[30]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +2043,7 @@ func (x *InspectTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectTasksRequest.ProtoReflect.Descriptor instead.
 func (*InspectTasksRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{30}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *InspectTasksRequest) GetJobId() []byte {
@@ -1883,7 +2131,7 @@ type ProfileTasks struct {
 
 func (x *ProfileTasks) Reset() {
 	*x = ProfileTasks{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[31]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1895,7 +2143,7 @@ func (x *ProfileTasks) String() string {
 func (*ProfileTasks) ProtoMessage() {}
 
 func (x *ProfileTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[31]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1908,7 +2156,7 @@ func (x *ProfileTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileTasks.ProtoReflect.Descriptor instead.
 func (*ProfileTasks) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{31}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{35}
 }
 
 // TapTasks asks for a sample of the records that the tasks send.
@@ -1924,7 +2172,7 @@ type TapTasks struct {
 
 func (x *TapTasks) Reset() {
 	*x = TapTasks{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[32]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2184,7 @@ func (x *TapTasks) String() string {
 func (*TapTasks) ProtoMessage() {}
 
 func (x *TapTasks) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[32]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2197,7 @@ func (x *TapTasks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TapTasks.ProtoReflect.Descriptor instead.
 func (*TapTasks) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{32}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TapTasks) GetTarget() []byte {
@@ -1991,7 +2239,7 @@ type ForgetSubscriber struct {
 
 func (x *ForgetSubscriber) Reset() {
 	*x = ForgetSubscriber{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[33]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2003,7 +2251,7 @@ func (x *ForgetSubscriber) String() string {
 func (*ForgetSubscriber) ProtoMessage() {}
 
 func (x *ForgetSubscriber) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[33]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2016,7 +2264,7 @@ func (x *ForgetSubscriber) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetSubscriber.ProtoReflect.Descriptor instead.
 func (*ForgetSubscriber) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{33}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ForgetSubscriber) GetTopic() string {
@@ -2044,7 +2292,7 @@ type InspectTasksResponse struct {
 
 func (x *InspectTasksResponse) Reset() {
 	*x = InspectTasksResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[34]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2304,7 @@ func (x *InspectTasksResponse) String() string {
 func (*InspectTasksResponse) ProtoMessage() {}
 
 func (x *InspectTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[34]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2317,7 @@ func (x *InspectTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectTasksResponse.ProtoReflect.Descriptor instead.
 func (*InspectTasksResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{34}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *InspectTasksResponse) GetProfile() *TaskProfile {
@@ -2104,7 +2352,7 @@ type ForgottenSubscriber struct {
 
 func (x *ForgottenSubscriber) Reset() {
 	*x = ForgottenSubscriber{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[35]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2364,7 @@ func (x *ForgottenSubscriber) String() string {
 func (*ForgottenSubscriber) ProtoMessage() {}
 
 func (x *ForgottenSubscriber) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[35]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2377,7 @@ func (x *ForgottenSubscriber) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenSubscriber.ProtoReflect.Descriptor instead.
 func (*ForgottenSubscriber) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{35}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ForgottenSubscriber) GetKnown() int32 {
@@ -2157,7 +2405,7 @@ type TaskProfile struct {
 
 func (x *TaskProfile) Reset() {
 	*x = TaskProfile{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[36]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2169,7 +2417,7 @@ func (x *TaskProfile) String() string {
 func (*TaskProfile) ProtoMessage() {}
 
 func (x *TaskProfile) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[36]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2182,7 +2430,7 @@ func (x *TaskProfile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskProfile.ProtoReflect.Descriptor instead.
 func (*TaskProfile) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{36}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TaskProfile) GetFunctions() []string {
@@ -2211,7 +2459,7 @@ type StackSample struct {
 
 func (x *StackSample) Reset() {
 	*x = StackSample{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[37]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2471,7 @@ func (x *StackSample) String() string {
 func (*StackSample) ProtoMessage() {}
 
 func (x *StackSample) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[37]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2484,7 @@ func (x *StackSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StackSample.ProtoReflect.Descriptor instead.
 func (*StackSample) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{37}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *StackSample) GetSubtask() int32 {
@@ -2280,7 +2528,7 @@ type TappedRecord struct {
 
 func (x *TappedRecord) Reset() {
 	*x = TappedRecord{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[38]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2292,7 +2540,7 @@ func (x *TappedRecord) String() string {
 func (*TappedRecord) ProtoMessage() {}
 
 func (x *TappedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[38]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2305,7 +2553,7 @@ func (x *TappedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TappedRecord.ProtoReflect.Descriptor instead.
 func (*TappedRecord) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{38}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TappedRecord) GetSubtask() int32 {
@@ -2352,7 +2600,7 @@ type ShutDownRequest struct {
 
 func (x *ShutDownRequest) Reset() {
 	*x = ShutDownRequest{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[39]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2364,7 +2612,7 @@ func (x *ShutDownRequest) String() string {
 func (*ShutDownRequest) ProtoMessage() {}
 
 func (x *ShutDownRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[39]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2377,7 +2625,7 @@ func (x *ShutDownRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutDownRequest.ProtoReflect.Descriptor instead.
 func (*ShutDownRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{39}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ShutDownRequest) GetCause() string {
@@ -2395,7 +2643,7 @@ type ShutDownResponse struct {
 
 func (x *ShutDownResponse) Reset() {
 	*x = ShutDownResponse{}
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[40]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2655,7 @@ func (x *ShutDownResponse) String() string {
 func (*ShutDownResponse) ProtoMessage() {}
 
 func (x *ShutDownResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[40]
+	mi := &file_rpc_proto_taskexecutor_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2668,7 @@ func (x *ShutDownResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutDownResponse.ProtoReflect.Descriptor instead.
 func (*ShutDownResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{40}
+	return file_rpc_proto_taskexecutor_proto_rawDescGZIP(), []int{44}
 }
 
 var File_rpc_proto_taskexecutor_proto protoreflect.FileDescriptor
@@ -2474,7 +2722,25 @@ const file_rpc_proto_taskexecutor_proto_rawDesc = "" +
 	"\x0fVertexLocations\x12\x16\n" +
 	"\x06worker\x18\x01 \x03(\x05R\x06worker\x12\x18\n" +
 	"\aattempt\x18\x02 \x03(\x05R\aattempt\"\x15\n" +
-	"\x13SubmitTasksResponse\"\x91\x01\n" +
+	"\x13SubmitTasksResponse\"\xc8\x01\n" +
+	"\x14PrepareWorkerRequest\x12\x15\n" +
+	"\x06job_id\x18\x01 \x01(\fR\x05jobId\x12(\n" +
+	"\x10job_master_token\x18\x02 \x01(\fR\x0ejobMasterToken\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1b\n" +
+	"\tjob_graph\x18\x04 \x01(\fR\bjobGraph\x12!\n" +
+	"\fblob_address\x18\x05 \x01(\tR\vblobAddress\x12\x1f\n" +
+	"\vdata_secret\x18\x06 \x01(\fR\n" +
+	"dataSecret\"H\n" +
+	"\x15PrepareWorkerResponse\x12/\n" +
+	"\afailure\x18\x01 \x01(\v2\x15.flinkgo.v1.ErrorInfoR\afailure\"\xf5\x01\n" +
+	"\x14HandOverSlotsRequest\x12\x15\n" +
+	"\x06job_id\x18\x01 \x01(\fR\x05jobId\x12\"\n" +
+	"\fpredecessors\x18\x02 \x03(\fR\fpredecessors\x12,\n" +
+	"\x12job_master_address\x18\x03 \x01(\tR\x10jobMasterAddress\x12.\n" +
+	"\x13job_master_endpoint\x18\x04 \x01(\tR\x11jobMasterEndpoint\x12(\n" +
+	"\x10job_master_token\x18\x05 \x01(\fR\x0ejobMasterToken\x12\x1a\n" +
+	"\bprepared\x18\x06 \x01(\tR\bprepared\"\x17\n" +
+	"\x15HandOverSlotsResponse\"\x91\x01\n" +
 	"\x12CancelTasksRequest\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\fR\x05jobId\x12(\n" +
 	"\x10job_master_token\x18\x02 \x01(\fR\x0ejobMasterToken\x12:\n" +
@@ -2590,10 +2856,12 @@ const file_rpc_proto_taskexecutor_proto_rawDesc = "" +
 	"\x04json\x18\x05 \x01(\tR\x04json\"'\n" +
 	"\x0fShutDownRequest\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\"\x12\n" +
-	"\x10ShutDownResponse2\xeb\t\n" +
+	"\x10ShutDownResponse2\x97\v\n" +
 	"\fTaskExecutor\x12N\n" +
 	"\vRequestSlot\x12\x1e.flinkgo.v1.RequestSlotRequest\x1a\x1f.flinkgo.v1.RequestSlotResponse\x12N\n" +
-	"\vSubmitTasks\x12\x1e.flinkgo.v1.SubmitTasksRequest\x1a\x1f.flinkgo.v1.SubmitTasksResponse\x12N\n" +
+	"\vSubmitTasks\x12\x1e.flinkgo.v1.SubmitTasksRequest\x1a\x1f.flinkgo.v1.SubmitTasksResponse\x12T\n" +
+	"\rPrepareWorker\x12 .flinkgo.v1.PrepareWorkerRequest\x1a!.flinkgo.v1.PrepareWorkerResponse\x12T\n" +
+	"\rHandOverSlots\x12 .flinkgo.v1.HandOverSlotsRequest\x1a!.flinkgo.v1.HandOverSlotsResponse\x12N\n" +
 	"\vCancelTasks\x12\x1e.flinkgo.v1.CancelTasksRequest\x1a\x1f.flinkgo.v1.CancelTasksResponse\x12E\n" +
 	"\bFreeSlot\x12\x1b.flinkgo.v1.FreeSlotRequest\x1a\x1c.flinkgo.v1.FreeSlotResponse\x12l\n" +
 	"\x15DeliverOperatorEvents\x12(.flinkgo.v1.DeliverOperatorEventsRequest\x1a).flinkgo.v1.DeliverOperatorEventsResponse\x12Z\n" +
@@ -2619,7 +2887,7 @@ func file_rpc_proto_taskexecutor_proto_rawDescGZIP() []byte {
 	return file_rpc_proto_taskexecutor_proto_rawDescData
 }
 
-var file_rpc_proto_taskexecutor_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_rpc_proto_taskexecutor_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_rpc_proto_taskexecutor_proto_goTypes = []any{
 	(*RequestSlotRequest)(nil),                   // 0: flinkgo.v1.RequestSlotRequest
 	(*RequestSlotResponse)(nil),                  // 1: flinkgo.v1.RequestSlotResponse
@@ -2628,101 +2896,111 @@ var file_rpc_proto_taskexecutor_proto_goTypes = []any{
 	(*TaskDeployment)(nil),                       // 4: flinkgo.v1.TaskDeployment
 	(*VertexLocations)(nil),                      // 5: flinkgo.v1.VertexLocations
 	(*SubmitTasksResponse)(nil),                  // 6: flinkgo.v1.SubmitTasksResponse
-	(*CancelTasksRequest)(nil),                   // 7: flinkgo.v1.CancelTasksRequest
-	(*CancelTasksResponse)(nil),                  // 8: flinkgo.v1.CancelTasksResponse
-	(*FreeSlotRequest)(nil),                      // 9: flinkgo.v1.FreeSlotRequest
-	(*FreeSlotResponse)(nil),                     // 10: flinkgo.v1.FreeSlotResponse
-	(*DeliverOperatorEventsRequest)(nil),         // 11: flinkgo.v1.DeliverOperatorEventsRequest
-	(*DeliverOperatorEventsResponse)(nil),        // 12: flinkgo.v1.DeliverOperatorEventsResponse
-	(*CheckpointTasksRequest)(nil),               // 13: flinkgo.v1.CheckpointTasksRequest
-	(*CheckpointCompleted)(nil),                  // 14: flinkgo.v1.CheckpointCompleted
-	(*CheckpointAborted)(nil),                    // 15: flinkgo.v1.CheckpointAborted
-	(*CheckpointTasksResponse)(nil),              // 16: flinkgo.v1.CheckpointTasksResponse
-	(*HeartbeatFromResourceManagerRequest)(nil),  // 17: flinkgo.v1.HeartbeatFromResourceManagerRequest
-	(*HeartbeatFromResourceManagerResponse)(nil), // 18: flinkgo.v1.HeartbeatFromResourceManagerResponse
-	(*DisconnectResourceManagerRequest)(nil),     // 19: flinkgo.v1.DisconnectResourceManagerRequest
-	(*DisconnectResourceManagerResponse)(nil),    // 20: flinkgo.v1.DisconnectResourceManagerResponse
-	(*JobMasterLostRequest)(nil),                 // 21: flinkgo.v1.JobMasterLostRequest
-	(*JobMasterLostResponse)(nil),                // 22: flinkgo.v1.JobMasterLostResponse
-	(*ListLogsRequest)(nil),                      // 23: flinkgo.v1.ListLogsRequest
-	(*ListLogsResponse)(nil),                     // 24: flinkgo.v1.ListLogsResponse
-	(*LogFile)(nil),                              // 25: flinkgo.v1.LogFile
-	(*ReadLogRequest)(nil),                       // 26: flinkgo.v1.ReadLogRequest
-	(*LogChunk)(nil),                             // 27: flinkgo.v1.LogChunk
-	(*RequestThreadDumpRequest)(nil),             // 28: flinkgo.v1.RequestThreadDumpRequest
-	(*RequestThreadDumpResponse)(nil),            // 29: flinkgo.v1.RequestThreadDumpResponse
-	(*InspectTasksRequest)(nil),                  // 30: flinkgo.v1.InspectTasksRequest
-	(*ProfileTasks)(nil),                         // 31: flinkgo.v1.ProfileTasks
-	(*TapTasks)(nil),                             // 32: flinkgo.v1.TapTasks
-	(*ForgetSubscriber)(nil),                     // 33: flinkgo.v1.ForgetSubscriber
-	(*InspectTasksResponse)(nil),                 // 34: flinkgo.v1.InspectTasksResponse
-	(*ForgottenSubscriber)(nil),                  // 35: flinkgo.v1.ForgottenSubscriber
-	(*TaskProfile)(nil),                          // 36: flinkgo.v1.TaskProfile
-	(*StackSample)(nil),                          // 37: flinkgo.v1.StackSample
-	(*TappedRecord)(nil),                         // 38: flinkgo.v1.TappedRecord
-	(*ShutDownRequest)(nil),                      // 39: flinkgo.v1.ShutDownRequest
-	(*ShutDownResponse)(nil),                     // 40: flinkgo.v1.ShutDownResponse
-	(*SlotID)(nil),                               // 41: flinkgo.v1.SlotID
-	(*ResourceProfile)(nil),                      // 42: flinkgo.v1.ResourceProfile
-	(*ExecutionAttemptID)(nil),                   // 43: flinkgo.v1.ExecutionAttemptID
-	(*OperatorEvent)(nil),                        // 44: flinkgo.v1.OperatorEvent
-	(*CheckpointBarrier)(nil),                    // 45: flinkgo.v1.CheckpointBarrier
-	(*SlotReport)(nil),                           // 46: flinkgo.v1.SlotReport
+	(*PrepareWorkerRequest)(nil),                 // 7: flinkgo.v1.PrepareWorkerRequest
+	(*PrepareWorkerResponse)(nil),                // 8: flinkgo.v1.PrepareWorkerResponse
+	(*HandOverSlotsRequest)(nil),                 // 9: flinkgo.v1.HandOverSlotsRequest
+	(*HandOverSlotsResponse)(nil),                // 10: flinkgo.v1.HandOverSlotsResponse
+	(*CancelTasksRequest)(nil),                   // 11: flinkgo.v1.CancelTasksRequest
+	(*CancelTasksResponse)(nil),                  // 12: flinkgo.v1.CancelTasksResponse
+	(*FreeSlotRequest)(nil),                      // 13: flinkgo.v1.FreeSlotRequest
+	(*FreeSlotResponse)(nil),                     // 14: flinkgo.v1.FreeSlotResponse
+	(*DeliverOperatorEventsRequest)(nil),         // 15: flinkgo.v1.DeliverOperatorEventsRequest
+	(*DeliverOperatorEventsResponse)(nil),        // 16: flinkgo.v1.DeliverOperatorEventsResponse
+	(*CheckpointTasksRequest)(nil),               // 17: flinkgo.v1.CheckpointTasksRequest
+	(*CheckpointCompleted)(nil),                  // 18: flinkgo.v1.CheckpointCompleted
+	(*CheckpointAborted)(nil),                    // 19: flinkgo.v1.CheckpointAborted
+	(*CheckpointTasksResponse)(nil),              // 20: flinkgo.v1.CheckpointTasksResponse
+	(*HeartbeatFromResourceManagerRequest)(nil),  // 21: flinkgo.v1.HeartbeatFromResourceManagerRequest
+	(*HeartbeatFromResourceManagerResponse)(nil), // 22: flinkgo.v1.HeartbeatFromResourceManagerResponse
+	(*DisconnectResourceManagerRequest)(nil),     // 23: flinkgo.v1.DisconnectResourceManagerRequest
+	(*DisconnectResourceManagerResponse)(nil),    // 24: flinkgo.v1.DisconnectResourceManagerResponse
+	(*JobMasterLostRequest)(nil),                 // 25: flinkgo.v1.JobMasterLostRequest
+	(*JobMasterLostResponse)(nil),                // 26: flinkgo.v1.JobMasterLostResponse
+	(*ListLogsRequest)(nil),                      // 27: flinkgo.v1.ListLogsRequest
+	(*ListLogsResponse)(nil),                     // 28: flinkgo.v1.ListLogsResponse
+	(*LogFile)(nil),                              // 29: flinkgo.v1.LogFile
+	(*ReadLogRequest)(nil),                       // 30: flinkgo.v1.ReadLogRequest
+	(*LogChunk)(nil),                             // 31: flinkgo.v1.LogChunk
+	(*RequestThreadDumpRequest)(nil),             // 32: flinkgo.v1.RequestThreadDumpRequest
+	(*RequestThreadDumpResponse)(nil),            // 33: flinkgo.v1.RequestThreadDumpResponse
+	(*InspectTasksRequest)(nil),                  // 34: flinkgo.v1.InspectTasksRequest
+	(*ProfileTasks)(nil),                         // 35: flinkgo.v1.ProfileTasks
+	(*TapTasks)(nil),                             // 36: flinkgo.v1.TapTasks
+	(*ForgetSubscriber)(nil),                     // 37: flinkgo.v1.ForgetSubscriber
+	(*InspectTasksResponse)(nil),                 // 38: flinkgo.v1.InspectTasksResponse
+	(*ForgottenSubscriber)(nil),                  // 39: flinkgo.v1.ForgottenSubscriber
+	(*TaskProfile)(nil),                          // 40: flinkgo.v1.TaskProfile
+	(*StackSample)(nil),                          // 41: flinkgo.v1.StackSample
+	(*TappedRecord)(nil),                         // 42: flinkgo.v1.TappedRecord
+	(*ShutDownRequest)(nil),                      // 43: flinkgo.v1.ShutDownRequest
+	(*ShutDownResponse)(nil),                     // 44: flinkgo.v1.ShutDownResponse
+	(*SlotID)(nil),                               // 45: flinkgo.v1.SlotID
+	(*ResourceProfile)(nil),                      // 46: flinkgo.v1.ResourceProfile
+	(*ErrorInfo)(nil),                            // 47: flinkgo.v1.ErrorInfo
+	(*ExecutionAttemptID)(nil),                   // 48: flinkgo.v1.ExecutionAttemptID
+	(*OperatorEvent)(nil),                        // 49: flinkgo.v1.OperatorEvent
+	(*CheckpointBarrier)(nil),                    // 50: flinkgo.v1.CheckpointBarrier
+	(*SlotReport)(nil),                           // 51: flinkgo.v1.SlotReport
 }
 var file_rpc_proto_taskexecutor_proto_depIdxs = []int32{
-	41, // 0: flinkgo.v1.RequestSlotRequest.slot:type_name -> flinkgo.v1.SlotID
-	42, // 1: flinkgo.v1.RequestSlotRequest.profile:type_name -> flinkgo.v1.ResourceProfile
+	45, // 0: flinkgo.v1.RequestSlotRequest.slot:type_name -> flinkgo.v1.SlotID
+	46, // 1: flinkgo.v1.RequestSlotRequest.profile:type_name -> flinkgo.v1.ResourceProfile
 	4,  // 2: flinkgo.v1.SubmitTasksRequest.tasks:type_name -> flinkgo.v1.TaskDeployment
 	5,  // 3: flinkgo.v1.SubmitTasksRequest.locations:type_name -> flinkgo.v1.VertexLocations
 	3,  // 4: flinkgo.v1.SubmitTasksRequest.checkpoints:type_name -> flinkgo.v1.CheckpointContext
-	43, // 5: flinkgo.v1.CancelTasksRequest.attempts:type_name -> flinkgo.v1.ExecutionAttemptID
-	44, // 6: flinkgo.v1.DeliverOperatorEventsRequest.events:type_name -> flinkgo.v1.OperatorEvent
-	43, // 7: flinkgo.v1.CheckpointTasksRequest.attempts:type_name -> flinkgo.v1.ExecutionAttemptID
-	45, // 8: flinkgo.v1.CheckpointTasksRequest.trigger:type_name -> flinkgo.v1.CheckpointBarrier
-	14, // 9: flinkgo.v1.CheckpointTasksRequest.completed:type_name -> flinkgo.v1.CheckpointCompleted
-	15, // 10: flinkgo.v1.CheckpointTasksRequest.aborted:type_name -> flinkgo.v1.CheckpointAborted
-	46, // 11: flinkgo.v1.HeartbeatFromResourceManagerResponse.slots:type_name -> flinkgo.v1.SlotReport
-	25, // 12: flinkgo.v1.ListLogsResponse.files:type_name -> flinkgo.v1.LogFile
-	31, // 13: flinkgo.v1.InspectTasksRequest.profile:type_name -> flinkgo.v1.ProfileTasks
-	32, // 14: flinkgo.v1.InspectTasksRequest.tap:type_name -> flinkgo.v1.TapTasks
-	33, // 15: flinkgo.v1.InspectTasksRequest.forget:type_name -> flinkgo.v1.ForgetSubscriber
-	36, // 16: flinkgo.v1.InspectTasksResponse.profile:type_name -> flinkgo.v1.TaskProfile
-	38, // 17: flinkgo.v1.InspectTasksResponse.records:type_name -> flinkgo.v1.TappedRecord
-	35, // 18: flinkgo.v1.InspectTasksResponse.forgotten:type_name -> flinkgo.v1.ForgottenSubscriber
-	37, // 19: flinkgo.v1.TaskProfile.samples:type_name -> flinkgo.v1.StackSample
-	0,  // 20: flinkgo.v1.TaskExecutor.RequestSlot:input_type -> flinkgo.v1.RequestSlotRequest
-	2,  // 21: flinkgo.v1.TaskExecutor.SubmitTasks:input_type -> flinkgo.v1.SubmitTasksRequest
-	7,  // 22: flinkgo.v1.TaskExecutor.CancelTasks:input_type -> flinkgo.v1.CancelTasksRequest
-	9,  // 23: flinkgo.v1.TaskExecutor.FreeSlot:input_type -> flinkgo.v1.FreeSlotRequest
-	11, // 24: flinkgo.v1.TaskExecutor.DeliverOperatorEvents:input_type -> flinkgo.v1.DeliverOperatorEventsRequest
-	13, // 25: flinkgo.v1.TaskExecutor.CheckpointTasks:input_type -> flinkgo.v1.CheckpointTasksRequest
-	17, // 26: flinkgo.v1.TaskExecutor.HeartbeatFromResourceManager:input_type -> flinkgo.v1.HeartbeatFromResourceManagerRequest
-	19, // 27: flinkgo.v1.TaskExecutor.DisconnectResourceManager:input_type -> flinkgo.v1.DisconnectResourceManagerRequest
-	21, // 28: flinkgo.v1.TaskExecutor.DisconnectJobMaster:input_type -> flinkgo.v1.JobMasterLostRequest
-	23, // 29: flinkgo.v1.TaskExecutor.ListLogs:input_type -> flinkgo.v1.ListLogsRequest
-	26, // 30: flinkgo.v1.TaskExecutor.ReadLog:input_type -> flinkgo.v1.ReadLogRequest
-	28, // 31: flinkgo.v1.TaskExecutor.RequestThreadDump:input_type -> flinkgo.v1.RequestThreadDumpRequest
-	30, // 32: flinkgo.v1.TaskExecutor.InspectTasks:input_type -> flinkgo.v1.InspectTasksRequest
-	39, // 33: flinkgo.v1.TaskExecutor.ShutDown:input_type -> flinkgo.v1.ShutDownRequest
-	1,  // 34: flinkgo.v1.TaskExecutor.RequestSlot:output_type -> flinkgo.v1.RequestSlotResponse
-	6,  // 35: flinkgo.v1.TaskExecutor.SubmitTasks:output_type -> flinkgo.v1.SubmitTasksResponse
-	8,  // 36: flinkgo.v1.TaskExecutor.CancelTasks:output_type -> flinkgo.v1.CancelTasksResponse
-	10, // 37: flinkgo.v1.TaskExecutor.FreeSlot:output_type -> flinkgo.v1.FreeSlotResponse
-	12, // 38: flinkgo.v1.TaskExecutor.DeliverOperatorEvents:output_type -> flinkgo.v1.DeliverOperatorEventsResponse
-	16, // 39: flinkgo.v1.TaskExecutor.CheckpointTasks:output_type -> flinkgo.v1.CheckpointTasksResponse
-	18, // 40: flinkgo.v1.TaskExecutor.HeartbeatFromResourceManager:output_type -> flinkgo.v1.HeartbeatFromResourceManagerResponse
-	20, // 41: flinkgo.v1.TaskExecutor.DisconnectResourceManager:output_type -> flinkgo.v1.DisconnectResourceManagerResponse
-	22, // 42: flinkgo.v1.TaskExecutor.DisconnectJobMaster:output_type -> flinkgo.v1.JobMasterLostResponse
-	24, // 43: flinkgo.v1.TaskExecutor.ListLogs:output_type -> flinkgo.v1.ListLogsResponse
-	27, // 44: flinkgo.v1.TaskExecutor.ReadLog:output_type -> flinkgo.v1.LogChunk
-	29, // 45: flinkgo.v1.TaskExecutor.RequestThreadDump:output_type -> flinkgo.v1.RequestThreadDumpResponse
-	34, // 46: flinkgo.v1.TaskExecutor.InspectTasks:output_type -> flinkgo.v1.InspectTasksResponse
-	40, // 47: flinkgo.v1.TaskExecutor.ShutDown:output_type -> flinkgo.v1.ShutDownResponse
-	34, // [34:48] is the sub-list for method output_type
-	20, // [20:34] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	47, // 5: flinkgo.v1.PrepareWorkerResponse.failure:type_name -> flinkgo.v1.ErrorInfo
+	48, // 6: flinkgo.v1.CancelTasksRequest.attempts:type_name -> flinkgo.v1.ExecutionAttemptID
+	49, // 7: flinkgo.v1.DeliverOperatorEventsRequest.events:type_name -> flinkgo.v1.OperatorEvent
+	48, // 8: flinkgo.v1.CheckpointTasksRequest.attempts:type_name -> flinkgo.v1.ExecutionAttemptID
+	50, // 9: flinkgo.v1.CheckpointTasksRequest.trigger:type_name -> flinkgo.v1.CheckpointBarrier
+	18, // 10: flinkgo.v1.CheckpointTasksRequest.completed:type_name -> flinkgo.v1.CheckpointCompleted
+	19, // 11: flinkgo.v1.CheckpointTasksRequest.aborted:type_name -> flinkgo.v1.CheckpointAborted
+	51, // 12: flinkgo.v1.HeartbeatFromResourceManagerResponse.slots:type_name -> flinkgo.v1.SlotReport
+	29, // 13: flinkgo.v1.ListLogsResponse.files:type_name -> flinkgo.v1.LogFile
+	35, // 14: flinkgo.v1.InspectTasksRequest.profile:type_name -> flinkgo.v1.ProfileTasks
+	36, // 15: flinkgo.v1.InspectTasksRequest.tap:type_name -> flinkgo.v1.TapTasks
+	37, // 16: flinkgo.v1.InspectTasksRequest.forget:type_name -> flinkgo.v1.ForgetSubscriber
+	40, // 17: flinkgo.v1.InspectTasksResponse.profile:type_name -> flinkgo.v1.TaskProfile
+	42, // 18: flinkgo.v1.InspectTasksResponse.records:type_name -> flinkgo.v1.TappedRecord
+	39, // 19: flinkgo.v1.InspectTasksResponse.forgotten:type_name -> flinkgo.v1.ForgottenSubscriber
+	41, // 20: flinkgo.v1.TaskProfile.samples:type_name -> flinkgo.v1.StackSample
+	0,  // 21: flinkgo.v1.TaskExecutor.RequestSlot:input_type -> flinkgo.v1.RequestSlotRequest
+	2,  // 22: flinkgo.v1.TaskExecutor.SubmitTasks:input_type -> flinkgo.v1.SubmitTasksRequest
+	7,  // 23: flinkgo.v1.TaskExecutor.PrepareWorker:input_type -> flinkgo.v1.PrepareWorkerRequest
+	9,  // 24: flinkgo.v1.TaskExecutor.HandOverSlots:input_type -> flinkgo.v1.HandOverSlotsRequest
+	11, // 25: flinkgo.v1.TaskExecutor.CancelTasks:input_type -> flinkgo.v1.CancelTasksRequest
+	13, // 26: flinkgo.v1.TaskExecutor.FreeSlot:input_type -> flinkgo.v1.FreeSlotRequest
+	15, // 27: flinkgo.v1.TaskExecutor.DeliverOperatorEvents:input_type -> flinkgo.v1.DeliverOperatorEventsRequest
+	17, // 28: flinkgo.v1.TaskExecutor.CheckpointTasks:input_type -> flinkgo.v1.CheckpointTasksRequest
+	21, // 29: flinkgo.v1.TaskExecutor.HeartbeatFromResourceManager:input_type -> flinkgo.v1.HeartbeatFromResourceManagerRequest
+	23, // 30: flinkgo.v1.TaskExecutor.DisconnectResourceManager:input_type -> flinkgo.v1.DisconnectResourceManagerRequest
+	25, // 31: flinkgo.v1.TaskExecutor.DisconnectJobMaster:input_type -> flinkgo.v1.JobMasterLostRequest
+	27, // 32: flinkgo.v1.TaskExecutor.ListLogs:input_type -> flinkgo.v1.ListLogsRequest
+	30, // 33: flinkgo.v1.TaskExecutor.ReadLog:input_type -> flinkgo.v1.ReadLogRequest
+	32, // 34: flinkgo.v1.TaskExecutor.RequestThreadDump:input_type -> flinkgo.v1.RequestThreadDumpRequest
+	34, // 35: flinkgo.v1.TaskExecutor.InspectTasks:input_type -> flinkgo.v1.InspectTasksRequest
+	43, // 36: flinkgo.v1.TaskExecutor.ShutDown:input_type -> flinkgo.v1.ShutDownRequest
+	1,  // 37: flinkgo.v1.TaskExecutor.RequestSlot:output_type -> flinkgo.v1.RequestSlotResponse
+	6,  // 38: flinkgo.v1.TaskExecutor.SubmitTasks:output_type -> flinkgo.v1.SubmitTasksResponse
+	8,  // 39: flinkgo.v1.TaskExecutor.PrepareWorker:output_type -> flinkgo.v1.PrepareWorkerResponse
+	10, // 40: flinkgo.v1.TaskExecutor.HandOverSlots:output_type -> flinkgo.v1.HandOverSlotsResponse
+	12, // 41: flinkgo.v1.TaskExecutor.CancelTasks:output_type -> flinkgo.v1.CancelTasksResponse
+	14, // 42: flinkgo.v1.TaskExecutor.FreeSlot:output_type -> flinkgo.v1.FreeSlotResponse
+	16, // 43: flinkgo.v1.TaskExecutor.DeliverOperatorEvents:output_type -> flinkgo.v1.DeliverOperatorEventsResponse
+	20, // 44: flinkgo.v1.TaskExecutor.CheckpointTasks:output_type -> flinkgo.v1.CheckpointTasksResponse
+	22, // 45: flinkgo.v1.TaskExecutor.HeartbeatFromResourceManager:output_type -> flinkgo.v1.HeartbeatFromResourceManagerResponse
+	24, // 46: flinkgo.v1.TaskExecutor.DisconnectResourceManager:output_type -> flinkgo.v1.DisconnectResourceManagerResponse
+	26, // 47: flinkgo.v1.TaskExecutor.DisconnectJobMaster:output_type -> flinkgo.v1.JobMasterLostResponse
+	28, // 48: flinkgo.v1.TaskExecutor.ListLogs:output_type -> flinkgo.v1.ListLogsResponse
+	31, // 49: flinkgo.v1.TaskExecutor.ReadLog:output_type -> flinkgo.v1.LogChunk
+	33, // 50: flinkgo.v1.TaskExecutor.RequestThreadDump:output_type -> flinkgo.v1.RequestThreadDumpResponse
+	38, // 51: flinkgo.v1.TaskExecutor.InspectTasks:output_type -> flinkgo.v1.InspectTasksResponse
+	44, // 52: flinkgo.v1.TaskExecutor.ShutDown:output_type -> flinkgo.v1.ShutDownResponse
+	37, // [37:53] is the sub-list for method output_type
+	21, // [21:37] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_rpc_proto_taskexecutor_proto_init() }
@@ -2733,12 +3011,12 @@ func file_rpc_proto_taskexecutor_proto_init() {
 	file_rpc_proto_checkpoint_proto_init()
 	file_rpc_proto_common_proto_init()
 	file_rpc_proto_jobmaster_proto_init()
-	file_rpc_proto_taskexecutor_proto_msgTypes[13].OneofWrappers = []any{
+	file_rpc_proto_taskexecutor_proto_msgTypes[17].OneofWrappers = []any{
 		(*CheckpointTasksRequest_Trigger)(nil),
 		(*CheckpointTasksRequest_Completed)(nil),
 		(*CheckpointTasksRequest_Aborted)(nil),
 	}
-	file_rpc_proto_taskexecutor_proto_msgTypes[30].OneofWrappers = []any{
+	file_rpc_proto_taskexecutor_proto_msgTypes[34].OneofWrappers = []any{
 		(*InspectTasksRequest_Profile)(nil),
 		(*InspectTasksRequest_Tap)(nil),
 		(*InspectTasksRequest_Forget)(nil),
@@ -2749,7 +3027,7 @@ func file_rpc_proto_taskexecutor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rpc_proto_taskexecutor_proto_rawDesc), len(file_rpc_proto_taskexecutor_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   41,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,6 +21,8 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	TaskExecutor_RequestSlot_FullMethodName                  = "/flinkgo.v1.TaskExecutor/RequestSlot"
 	TaskExecutor_SubmitTasks_FullMethodName                  = "/flinkgo.v1.TaskExecutor/SubmitTasks"
+	TaskExecutor_PrepareWorker_FullMethodName                = "/flinkgo.v1.TaskExecutor/PrepareWorker"
+	TaskExecutor_HandOverSlots_FullMethodName                = "/flinkgo.v1.TaskExecutor/HandOverSlots"
 	TaskExecutor_CancelTasks_FullMethodName                  = "/flinkgo.v1.TaskExecutor/CancelTasks"
 	TaskExecutor_FreeSlot_FullMethodName                     = "/flinkgo.v1.TaskExecutor/FreeSlot"
 	TaskExecutor_DeliverOperatorEvents_FullMethodName        = "/flinkgo.v1.TaskExecutor/DeliverOperatorEvents"
@@ -45,6 +47,11 @@ type TaskExecutorClient interface {
 	RequestSlot(ctx context.Context, in *RequestSlotRequest, opts ...grpc.CallOption) (*RequestSlotResponse, error)
 	// SubmitTasks deploys all subtasks of a job that this TaskManager gets, in one call.
 	SubmitTasks(ctx context.Context, in *SubmitTasksRequest, opts ...grpc.CallOption) (*SubmitTasksResponse, error)
+	// PrepareWorker starts a worker for the next graph of a job while the current one runs. It answers when that worker
+	// is ready or has failed, and may be repeated.
+	PrepareWorker(ctx context.Context, in *PrepareWorkerRequest, opts ...grpc.CallOption) (*PrepareWorkerResponse, error)
+	// HandOverSlots stops the job's worker and offers its slots to the JobMaster that succeeds theirs. It may be repeated.
+	HandOverSlots(ctx context.Context, in *HandOverSlotsRequest, opts ...grpc.CallOption) (*HandOverSlotsResponse, error)
 	CancelTasks(ctx context.Context, in *CancelTasksRequest, opts ...grpc.CallOption) (*CancelTasksResponse, error)
 	FreeSlot(ctx context.Context, in *FreeSlotRequest, opts ...grpc.CallOption) (*FreeSlotResponse, error)
 	DeliverOperatorEvents(ctx context.Context, in *DeliverOperatorEventsRequest, opts ...grpc.CallOption) (*DeliverOperatorEventsResponse, error)
@@ -87,6 +94,26 @@ func (c *taskExecutorClient) SubmitTasks(ctx context.Context, in *SubmitTasksReq
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SubmitTasksResponse)
 	err := c.cc.Invoke(ctx, TaskExecutor_SubmitTasks_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *taskExecutorClient) PrepareWorker(ctx context.Context, in *PrepareWorkerRequest, opts ...grpc.CallOption) (*PrepareWorkerResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PrepareWorkerResponse)
+	err := c.cc.Invoke(ctx, TaskExecutor_PrepareWorker_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *taskExecutorClient) HandOverSlots(ctx context.Context, in *HandOverSlotsRequest, opts ...grpc.CallOption) (*HandOverSlotsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(HandOverSlotsResponse)
+	err := c.cc.Invoke(ctx, TaskExecutor_HandOverSlots_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -232,6 +259,11 @@ type TaskExecutorServer interface {
 	RequestSlot(context.Context, *RequestSlotRequest) (*RequestSlotResponse, error)
 	// SubmitTasks deploys all subtasks of a job that this TaskManager gets, in one call.
 	SubmitTasks(context.Context, *SubmitTasksRequest) (*SubmitTasksResponse, error)
+	// PrepareWorker starts a worker for the next graph of a job while the current one runs. It answers when that worker
+	// is ready or has failed, and may be repeated.
+	PrepareWorker(context.Context, *PrepareWorkerRequest) (*PrepareWorkerResponse, error)
+	// HandOverSlots stops the job's worker and offers its slots to the JobMaster that succeeds theirs. It may be repeated.
+	HandOverSlots(context.Context, *HandOverSlotsRequest) (*HandOverSlotsResponse, error)
 	CancelTasks(context.Context, *CancelTasksRequest) (*CancelTasksResponse, error)
 	FreeSlot(context.Context, *FreeSlotRequest) (*FreeSlotResponse, error)
 	DeliverOperatorEvents(context.Context, *DeliverOperatorEventsRequest) (*DeliverOperatorEventsResponse, error)
@@ -265,6 +297,12 @@ func (UnimplementedTaskExecutorServer) RequestSlot(context.Context, *RequestSlot
 }
 func (UnimplementedTaskExecutorServer) SubmitTasks(context.Context, *SubmitTasksRequest) (*SubmitTasksResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SubmitTasks not implemented")
+}
+func (UnimplementedTaskExecutorServer) PrepareWorker(context.Context, *PrepareWorkerRequest) (*PrepareWorkerResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PrepareWorker not implemented")
+}
+func (UnimplementedTaskExecutorServer) HandOverSlots(context.Context, *HandOverSlotsRequest) (*HandOverSlotsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method HandOverSlots not implemented")
 }
 func (UnimplementedTaskExecutorServer) CancelTasks(context.Context, *CancelTasksRequest) (*CancelTasksResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CancelTasks not implemented")
@@ -355,6 +393,42 @@ func _TaskExecutor_SubmitTasks_Handler(srv interface{}, ctx context.Context, dec
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(TaskExecutorServer).SubmitTasks(ctx, req.(*SubmitTasksRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TaskExecutor_PrepareWorker_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PrepareWorkerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskExecutorServer).PrepareWorker(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskExecutor_PrepareWorker_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskExecutorServer).PrepareWorker(ctx, req.(*PrepareWorkerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TaskExecutor_HandOverSlots_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(HandOverSlotsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TaskExecutorServer).HandOverSlots(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TaskExecutor_HandOverSlots_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TaskExecutorServer).HandOverSlots(ctx, req.(*HandOverSlotsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -582,6 +656,14 @@ var TaskExecutor_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SubmitTasks",
 			Handler:    _TaskExecutor_SubmitTasks_Handler,
+		},
+		{
+			MethodName: "PrepareWorker",
+			Handler:    _TaskExecutor_PrepareWorker_Handler,
+		},
+		{
+			MethodName: "HandOverSlots",
+			Handler:    _TaskExecutor_HandOverSlots_Handler,
 		},
 		{
 			MethodName: "CancelTasks",

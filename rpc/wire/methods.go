@@ -21,6 +21,7 @@ func (s *Service) services() []grpc.ServiceDesc {
 			unary(s, pb.Dispatcher_RequestCheckpoints_FullMethodName, rpc.DispatcherGateway.RequestCheckpoints),
 			unary(s, pb.Dispatcher_DisposeSavepoint_FullMethodName, rpc.DispatcherGateway.DisposeSavepoint),
 			unary(s, pb.Dispatcher_RescaleJob_FullMethodName, rpc.DispatcherGateway.RescaleJob),
+			unary(s, pb.Dispatcher_UpgradeJob_FullMethodName, rpc.DispatcherGateway.UpgradeJob),
 			unary(s, pb.Dispatcher_ReportClientHeartbeat_FullMethodName, rpc.DispatcherGateway.ReportClientHeartbeat),
 			unary(s, pb.Dispatcher_RequestJobMaster_FullMethodName, rpc.DispatcherGateway.RequestJobMaster),
 			unary(s, pb.Dispatcher_ShutDownCluster_FullMethodName, rpc.DispatcherGateway.ShutDownCluster),
@@ -58,6 +59,8 @@ func (s *Service) services() []grpc.ServiceDesc {
 		describe(&pb.TaskExecutor_ServiceDesc, []grpc.MethodDesc{
 			unary(s, pb.TaskExecutor_RequestSlot_FullMethodName, rpc.TaskExecutorGateway.RequestSlot),
 			unary(s, pb.TaskExecutor_SubmitTasks_FullMethodName, rpc.TaskExecutorGateway.SubmitTasks),
+			unary(s, pb.TaskExecutor_PrepareWorker_FullMethodName, rpc.TaskExecutorGateway.PrepareWorker),
+			unary(s, pb.TaskExecutor_HandOverSlots_FullMethodName, rpc.TaskExecutorGateway.HandOverSlots),
 			unary(s, pb.TaskExecutor_CancelTasks_FullMethodName, rpc.TaskExecutorGateway.CancelTasks),
 			unary(s, pb.TaskExecutor_FreeSlot_FullMethodName, rpc.TaskExecutorGateway.FreeSlot),
 			unary(s, pb.TaskExecutor_DeliverOperatorEvents_FullMethodName, rpc.TaskExecutorGateway.DeliverOperatorEvents),

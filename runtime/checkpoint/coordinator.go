@@ -212,6 +212,12 @@ func (c *Coordinator) interrupted(cause error) {
 	c.lost = cause
 	if op := c.stop; op != nil {
 		c.stop = nil
+		if op.Halt { // some tasks may have finished, and others wait for that: all have to restart
+			cause = fmt.Errorf("the job failed while it stopped at checkpoint %d: %w", op.Checkpoint, cause)
+			c.ops.finish(op, c.now, op.Location, cause)
+			c.emit(Restart{cause})
+			return
+		}
 		c.ops.finish(op, c.now, op.Location, core.E("stop job with savepoint", core.Conflict, c.cfg.Job.ID.String(),
 			fmt.Errorf("the savepoint %s is complete and can be used, but the job failed while it stopped, and resumes from it: %w", op.Location, cause)))
 		// Some tasks have stopped and others go on: all have to.

@@ -133,7 +133,8 @@ func (c *Coordinator) isFinal(checkpoint int64) {
 // settlesFirst tells whether a checkpoint counts only when it is final: the user's, which must not turn out to be void, and what a
 // job is rescaled with.
 func (c *Coordinator) settlesFirst(p *pending) bool {
-	return c.final.provisional() && (p.kind.Savepoint() || slices.ContainsFunc(p.askedBy, func(op *operation) bool { return op.Full }))
+	return c.final.provisional() && (p.kind.Savepoint() || p.halts() ||
+		slices.ContainsFunc(p.askedBy, func(op *operation) bool { return op.Full }))
 }
 
 // expired ends a checkpoint that was not complete in time. One that only waits to be final is no fault of the job or its storage.

@@ -90,6 +90,17 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 	return core.E("restore job", core.Invalid, job.ID.String(), errors.Join(faults...))
 }
 
+// DropInFlight removes the in-flight records from metadata, so that Match judges it like an aligned checkpoint.
+func DropInFlight(meta *pb.CheckpointMetadata) {
+	for _, v := range meta.GetVertices() {
+		for _, t := range v.GetSubtasks() {
+			t.Sections = slices.DeleteFunc(t.Sections, func(s *pb.StateSection) bool {
+				return s.GetKind() == string(snapshot.Channel)
+			})
+		}
+	}
+}
+
 // matchInputs finds what tasks would refuse: subtasks of which some had read their input to its end, or had finished, and others had
 // not, can neither be shared out to more or fewer nor be chained with others.
 func matchInputs(meta *pb.CheckpointMetadata, job *graph.JobGraph, fault func(format string, args ...any)) error {

@@ -136,6 +136,9 @@ func (c *Coordinator) Written(now time.Time, checkpoint int64, err error) []Effe
 		c.failed(p, core.E("take checkpoint", core.KindOf(err), fmt.Sprint(p.id), fmt.Errorf("its metadata was not written: %w", err)))
 	default:
 		p.written = true
+		if p.halts() { // no output until it is final
+			c.requestSettling(p.id)
+		}
 		c.point()
 	}
 	return c.end()
@@ -160,7 +163,7 @@ func (c *Coordinator) completed(p *pending, latestFinal int64) {
 	if final {
 		c.isFinal(p.id)
 	}
-	c.emit(NotifyCompleted{Checkpoint: p.id, Final: final, Held: !final && c.final.sources == 1, Stop: p.kind.Stops(), Tasks: p.tasks()})
+	c.emit(NotifyCompleted{Checkpoint: p.id, Final: final, Held: !final && c.final.sources == 1, Stop: p.stops(), Tasks: p.tasks()})
 	if p.hurried {
 		c.requestSettling(p.id)
 	}
@@ -179,7 +182,7 @@ func (c *Coordinator) completed(p *pending, latestFinal int64) {
 	}
 	for _, op := range p.askedBy {
 		op.Location = p.folder
-		if op.Request.Kind.Stops() {
+		if op.stops() {
 			c.stop = op
 			continue
 		}

@@ -17,6 +17,9 @@ type Request struct {
 	Canonical bool   // of savepoints: in the form that every state backend reads
 	Full      bool   // of Periodic: it shares no file with earlier ones
 	Cancel    bool   // cancel the job when the savepoint is there
+	// Halt, of Periodic, makes tasks stop at the barrier and finish once they have committed, as for a stop savepoint.
+	// The job then resumes with another graph; see HandOver.
+	Halt bool
 }
 
 // Operation is what became of a Request.
@@ -40,7 +43,7 @@ type operation struct {
 	hold   time.Time // until when it does not
 }
 
-func (op *operation) stops() bool { return op.Request.Kind.Stops() }
+func (op *operation) stops() bool { return op.Request.Kind.Stops() || op.Halt }
 
 // How long what became of requests is kept, and of how many: at least the first, if they are not too many.
 const (

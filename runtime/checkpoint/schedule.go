@@ -110,7 +110,7 @@ func (c *Coordinator) upcoming() (op *operation, at time.Time, some bool) {
 	}
 	crowded := c.crowded()
 	for i, x := range c.queue {
-		if i > 0 && x.Request.Kind.Stops() || crowded && !x.Request.Kind.Savepoint() && !x.Full {
+		if i > 0 && x.stops() || crowded && !x.Request.Kind.Savepoint() && !x.Full && !x.Halt {
 			continue
 		}
 		if t := later(x.hold, c.hold); !some || t.Before(at) && at.After(c.now) {
@@ -207,6 +207,10 @@ func (c *Coordinator) start(op *operation) bool {
 func (c *Coordinator) barrier(p *pending, canonical, full bool) *pb.CheckpointBarrier {
 	b := &pb.CheckpointBarrier{
 		Id: p.id, TimestampMillis: c.now.UnixMilli(), Kind: string(p.kind), Directory: p.folder, Full: full,
+	}
+	if p.halts() { // workers of every release know this kind
+		b.Kind = string(Stop)
+		return b
 	}
 	if !p.kind.Savepoint() {
 		b.Unbroken = c.unbroken

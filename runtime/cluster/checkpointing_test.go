@@ -69,7 +69,7 @@ func TestRescaledJobKeepsItsFolder(t *testing.T) {
 	if err := old.Close(); err != nil {
 		t.Fatal(err)
 	}
-	next, err := successor(old, job, true)
+	next, err := dispatcher.Successor(old, atHome(job), true)
 	if err != nil {
 		t.Fatal(err)
 	}

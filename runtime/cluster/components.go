@@ -147,7 +147,7 @@ func startControl(c *conf.Config, log *slog.Logger, service rpc.Service, d drive
 		ShutDown:            o.shutDown,
 		Unused:              o.unused,
 		Slots:               func(ctx context.Context) (dispatcher.SlotCount, error) { return countSlots(ctx, rm, d) },
-		Successor:           successor,
+		Anchor:              atHome,
 		NewJobMaster: func(job *graph.JobGraph, start dispatcher.Start) (dispatcher.JobMaster, error) {
 			cfg, err := configure(job)
 			if err != nil {
@@ -192,11 +192,6 @@ func configOf(c *conf.Config, job *graph.JobGraph) (*conf.Config, error) {
 func countSlots(ctx context.Context, rm *resourcemanager.ResourceManager, d driver.Driver) (dispatcher.SlotCount, error) {
 	n, err := rm.Overview(ctx)
 	return dispatcher.SlotCount{TaskManagers: n.TaskManagers, Total: n.Slots, Free: n.Free, More: d.Worker().Slots > 0}, err
-}
-
-// successor prepares the JobMaster that goes on with another graph of a job, whose folders are where they were.
-func successor(old dispatcher.JobMaster, job *graph.JobGraph, trial bool) (dispatcher.JobMaster, error) {
-	return dispatcher.Successor(old, atHome(job), trial)
 }
 
 func slotManagerConfig(c *conf.Config) slots.ManagerConfig {

@@ -236,7 +236,7 @@ func (d *Dispatcher) masterOf(ctx context.Context, op string, rawID []byte) (Job
 		case r.master != nil:
 			return r.master, nil
 		case r.move != nil:
-			return nil, core.E(op, core.Unavailable, r.job.ID.String(), errors.New("the job is being rescaled: ask again"))
+			return nil, core.E(op, core.Unavailable, r.job.ID.String(), errors.New("the job is being rescaled or upgraded: ask again"))
 		default:
 			return nil, starting(op, r)
 		}

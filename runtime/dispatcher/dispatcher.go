@@ -59,6 +59,8 @@ type Config struct {
 	// Successor prepares the JobMaster that goes on with another graph of a job, after the one before was suspended and
 	// closed. On trial means that it keeps the checkpoints if its tasks never run. nil: the function Successor.
 	Successor func(old JobMaster, job *graph.JobGraph, trial bool) (JobMaster, error)
+	// Anchor resolves the relative paths of a graph before it is prepared or passed to Successor. nil: they stay.
+	Anchor func(*graph.JobGraph) *graph.JobGraph
 
 	// Spread returns when so many JobManagers have a program that no crash takes it away; an error refuses the job. Need brings a program
 	// here that another JobManager has. nil: programs are where they have to be.
@@ -127,6 +129,9 @@ func New(cfg Config) *Dispatcher {
 	}
 	if cfg.Successor == nil {
 		cfg.Successor = Successor
+	}
+	if cfg.Anchor == nil {
+		cfg.Anchor = func(job *graph.JobGraph) *graph.JobGraph { return job }
 	}
 	if cfg.MaxCapacity <= 0 {
 		cfg.MaxCapacity = 1000
@@ -381,6 +386,7 @@ func (d *Dispatcher) admit(job *graph.JobGraph, dg digest) *jobManagerRunner {
 	d.endpoint.Assert()
 	r := &jobManagerRunner{
 		id: job.ID, job: job, digest: dg, submitted: d.now(),
+		original: job.Program.Blob, programs: []core.BlobKey{job.Program.Blob},
 		stored: make(chan struct{}), made: make(chan struct{}), ended: make(chan struct{}),
 	}
 	d.runners[job.ID] = r
@@ -455,7 +461,7 @@ func (d *Dispatcher) cancelStored(r *jobManagerRunner, done chan<- error) {
 			return
 		}
 		r.cancel.Store(true)
-		if r.master != nil && (r.move == nil || !r.move.suspending) {
+		if r.master != nil && (r.move == nil || !r.move.suspending || r.move.halts) {
 			d.cancelMaster(r)
 		}
 		done <- nil

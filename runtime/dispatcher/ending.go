@@ -110,6 +110,7 @@ func (d *Dispatcher) storeWaits(r *jobManagerRunner, cause error) {
 func (d *Dispatcher) ended(r *jobManagerRunner, result *pb.RegisteredResult, revision int64) {
 	id := r.job.ID
 	r.over = true
+	d.recount(r)
 	r.result = resultOf(r.final)
 	a, _, err := newArchived(id, result, revision)
 	if err != nil { // just made

@@ -87,12 +87,13 @@ func (d *Dispatcher) RequestJob(ctx context.Context, in *pb.RequestJobRequest) (
 	type view struct {
 		master  JobMaster
 		picture *scheduler.ArchivedJob
+		all     *scheduler.JobVersions
 	}
 	v, err := rpc.Call(ctx, d.endpoint, func() (view, error) {
 		if r.master != nil {
-			return view{master: r.master}, nil
+			return view{master: r.master, all: r.versions()}, nil
 		}
-		return view{picture: r.picture()}, nil
+		return view{picture: r.picture(), all: r.versions()}, nil
 	})
 	if err != nil {
 		return nil, err
@@ -106,7 +107,9 @@ func (d *Dispatcher) RequestJob(ctx context.Context, in *pb.RequestJobRequest) (
 			return nil, core.E("store restart count of job", core.Unavailable, r.id.String(), err)
 		}
 	}
-	raw, err := json.Marshal(d.shown(r, v.picture))
+	shown := d.shown(r, v.picture)
+	shown.Versions = v.all
+	raw, err := json.Marshal(shown)
 	if err != nil {
 		return nil, core.E("request job", core.Internal, r.id.String(), err)
 	}

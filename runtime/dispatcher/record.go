@@ -91,6 +91,9 @@ type record struct {
 
 	durable    atomic.Pointer[pb.RegisteredJob] // job, for readers that must not wait for their turn
 	exceptions atomic.Pointer[[]byte]           // of the latest restart, stored or not
+	// staged is a change of the job's entry that is stored together with the next checkpoint, so that no checkpoint of
+	// a new graph ever counts without that graph. It must be idempotent.
+	staged atomic.Pointer[func(*pb.RegisteredJob)]
 }
 
 var _ jobmasterapi.Journal = (*record)(nil)
@@ -264,10 +267,32 @@ func (r *record) replace(cmd *pb.RegistryCommand, by ...*pb.RegistryOperation) {
 
 // StorePointers implements jobmasterapi.Journal.
 func (r *record) StorePointers(ctx context.Context, pointers *pb.CheckpointPointers, waits func(cause error)) error {
+	var changed *pb.RegisteredJob
 	return r.do(ctx, waits, func(cmd *pb.RegistryCommand) {
 		cmd.Checks = []*pb.RegistryCheck{registry.Unchanged(registry.CheckpointsKey(r.id), r.at.pointers)}
 		cmd.Operations = []*pb.RegistryOperation{registry.Put(registry.CheckpointsKey(r.id), pointers)}
-	}, func(revision int64) { r.pointers, r.at.pointers = pointers, revision })
+		changed = nil
+		if change := r.staged.Load(); change != nil && latestIn(pointers) > latestIn(r.pointers) {
+			changed = proto.CloneOf(r.job)
+			(*change)(changed)
+			cmd.Checks = append(cmd.Checks, registry.Unchanged(registry.JobKey(r.id), r.at.job))
+			cmd.Operations = append(cmd.Operations, registry.Put(registry.JobKey(r.id), changed))
+		}
+	}, func(revision int64) {
+		r.pointers, r.at.pointers = pointers, revision
+		if changed != nil {
+			r.job, r.at.job = changed, revision
+			r.durable.Store(changed)
+		}
+	})
+}
+
+// latestIn is the ID of the latest checkpoint, 0 if there is none.
+func latestIn(pointers *pb.CheckpointPointers) (id int64) {
+	for _, p := range pointers.GetCompleted() {
+		id = max(id, p.GetCheckpoint())
+	}
+	return id
 }
 
 // Failing implements jobmasterapi.Journal. If it is lost the job restarts once more, as if it had not failed yet, and fails then.

@@ -34,6 +34,8 @@ type recoveredJob struct {
 	record *record
 	graph  *graph.JobGraph
 	err    error // why it cannot be gone on with
+
+	previous *pb.JobVersion
 }
 
 type recoveredResult struct {
@@ -66,6 +68,7 @@ func (d *Dispatcher) recover() {
 		for _, j := range all.jobs {
 			d.recoverJob(j)
 			needed[j.graph.Program.Blob] = true
+			needed[programOf(j.previous)] = true
 		}
 		for _, e := range all.uploads {
 			d.recoverUpload(e, needed)
@@ -142,6 +145,7 @@ func (d *Dispatcher) readJob(id core.JobID, job, pointers *pb.RegistryEntry) rec
 		}
 		return d.cfg.Quotas.Check(out.graph)
 	}()
+	out.previous = r.job.GetPrevious()
 	return out
 }
 
@@ -209,6 +213,10 @@ func (d *Dispatcher) recoverJob(j recoveredJob) {
 		close(r.made)
 		d.refuse(r, j.err)
 		return
+	}
+	d.recount(r)
+	if trigger := stored.GetVersion().GetTriggerId(); trigger != "" { // its outcome may not have been stored
+		r.moves = map[string]scheduler.CheckpointOperation{trigger: {Kind: kindUpgrade, Done: true}}
 	}
 	d.log.Info("job recovered", logJob, r.job.ID, "name", r.job.Name, "checkpoints", len(j.record.pointers.GetCompleted()))
 	if stored.GetRefused() != "" { // by an earlier leader

@@ -51,7 +51,10 @@ type jobManagerRunner struct {
 	noting    bool
 
 	move  *move                                    // it is going on with another graph; nil: not
-	moves map[string]scheduler.CheckpointOperation // what became of RescaleJob, by trigger id
+	moves map[string]scheduler.CheckpointOperation // what became of them, by trigger id
+
+	original core.BlobKey   // the program of a job that was never upgraded
+	programs []core.BlobKey // that are counted for it in Dispatcher.programs
 
 	running   bool                   // run was called
 	recovered bool                   // it was there before this leader session
@@ -205,6 +208,7 @@ func (d *Dispatcher) replace(r *jobManagerRunner, fault error) {
 		if err := old.Close(); err != nil {
 			d.log.Warn("a broken job master has left work", logJob, r.record.id, "error", err)
 		}
+		r.record.staged.Store(nil)
 		if start.Recover, err = r.record.recovery(ctx); err != nil {
 			return n, err
 		}
@@ -228,6 +232,7 @@ func (d *Dispatcher) replace(r *jobManagerRunner, fault error) {
 			d.unseen.Delete(n.master)
 		}
 		r.master, r.job = n.master, n.job
+		d.recount(r)
 		d.follow(r)
 		if r.cancel.Load() {
 			d.cancelMaster(r)

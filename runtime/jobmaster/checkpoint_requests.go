@@ -35,6 +35,9 @@ func (m *JobMaster) Trigger(ctx context.Context, in *pb.TriggerCheckpointRequest
 			return struct{}{}, refused(m.hasEnded(op))
 		}
 		effects, err := m.checkpoints.core.Request(time.Now(), r)
+		if err != nil && m.checkpoints.core.Halting() {
+			err = core.E(op, core.Unavailable, m.cfg.Job.ID.String(), errRescaled)
+		}
 		m.checkpoints.run(effects)
 		return struct{}{}, refused(err)
 	})
@@ -47,7 +50,7 @@ func (m *JobMaster) Trigger(ctx context.Context, in *pb.TriggerCheckpointRequest
 	return err
 }
 
-var errRescaled = errors.New("the job is being rescaled: ask again")
+var errRescaled = errors.New("the job is being rescaled or upgraded: ask again")
 
 // request reads a request; the target of a savepoint is that of the request, the job or the cluster, in this order.
 func (m *JobMaster) request(in *pb.TriggerCheckpointRequest) (r checkpoint.Request, err error) {

@@ -80,6 +80,10 @@ func newCheckpoints(m *JobMaster) (*checkpoints, error) {
 	}
 	if c.core = m.cfg.resume; c.core != nil {
 		c.core.Move(job, c.subtasks, m.snapshotSources)
+		c.core.Reconfigure(c.settings, cmp.Or(job.Config.StateBackend, m.cfg.StateBackend))
+		if m.cfg.upgrade { // the trial must see some records
+			c.core.Postpone()
+		}
 		return c, nil
 	}
 	c.core = checkpoint.New(checkpoint.Config{
@@ -138,9 +142,15 @@ func (c *checkpoints) context() *pb.CheckpointContext {
 	out := &pb.CheckpointContext{Enabled: c.settings.Interval > 0, Directory: c.folder, AtLeastOnce: c.settings.AtLeastOnce, Roots: c.roots()}
 	if l := c.core.Latest(); l != nil {
 		out.Restore, out.RestoredCheckpoint, out.Unsettled = l.Folder, l.ID, c.core.Unsettled()
-		out.AllowNonRestored = l.Folder == c.restored && c.m.cfg.Job.Restore.AllowNonRestored
+		out.AllowNonRestored = l.Folder == c.restored && c.m.cfg.Job.Restore.AllowNonRestored || c.dropsOwnState()
 	}
 	return out
+}
+
+// dropsOwnState tells whether an upgrade has allowed to drop state of the job's own checkpoints.
+func (c *checkpoints) dropsOwnState() bool {
+	r := c.m.cfg.Job.Restore
+	return r.AllowNonRestored && r.Path == ""
 }
 
 // latest is the id of the checkpoint that tasks start from, 0 if they start from nothing.
@@ -164,9 +174,8 @@ func (c *checkpoints) follow() {
 		c.run(c.core.Halt(now, fmt.Errorf("the job has failed: %w", x.Failure())))
 	default:
 		steady := x.Steady()
-		if steady && !c.m.settled {
-			c.m.settled = true
-			close(c.m.settles)
+		if steady && !c.m.ran {
+			c.m.allRun()
 		}
 		c.run(c.core.Follow(now, steady, x.Failure()))
 	}
@@ -201,6 +210,9 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 		c.store(e)
 	case checkpoint.NotifyCompleted:
 		c.completed(e)
+		if m.cfg.Journal == nil {
+			m.pass()
+		}
 		if e.Checkpoint > c.kept { // of which tasks learn again when they are taken over
 			c.sweepOrphans()
 		}
@@ -212,6 +224,9 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 		m.log.Log(context.Background(), level, "checkpoint aborted", keyCheckpoint, e.Checkpoint, keyCause, e.Cause)
 		event := &pb.CheckpointTasksRequest_Aborted{Aborted: &pb.CheckpointAborted{Checkpoint: e.Checkpoint, Cause: e.Cause}}
 		c.tell(e.Tasks, func(in *pb.CheckpointTasksRequest) { in.Event = event }, func([]checkpoint.Task, error) {})
+		if e.Fault && m.cfg.upgrade && m.onTrial() {
+			m.failTrial(fmt.Errorf("its first checkpoint failed: %s", e.Cause))
+		}
 	case checkpoint.Discard:
 		c.discard(e.Folder)
 	case checkpoint.DeleteFiles:

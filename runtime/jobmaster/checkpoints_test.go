@@ -872,9 +872,8 @@ func TestSuccession(t *testing.T) {
 		if err := m.Suspend(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		c.wantGivenBack(m, "CANCELED")
-		if a.over {
-			t.Error("the TaskManager was told that nobody goes on with a suspended job")
+		if a.ended != "" || a.frees > 0 {
+			t.Error("a suspended job has given its slots back")
 		}
 		succeed := func(old *JobMaster, trial bool, p int) *JobMaster {
 			if err := old.Close(); err != nil {

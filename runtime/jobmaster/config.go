@@ -24,6 +24,9 @@ type config struct {
 	resume *checkpoint.Coordinator // of the JobMaster that this one succeeds
 	trial  bool                    // see Successor
 	owner  string                  // see identity
+	// upgrade says that the trial is that of another program; prepared is the ID of the workers that were started for it.
+	upgrade  bool
+	prepared string
 }
 
 // identity tells the job from others that have its id, for ever: it is made when the job is submitted. "": it has none, since it

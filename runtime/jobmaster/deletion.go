@@ -71,6 +71,10 @@ func (c *checkpoints) ended(status core.JobStatus, then func()) {
 		}
 		effects = c.core.Ended(time.Now(), status)
 	}
+	if c.m.cfg.Journal != nil && suspended && status == core.JobFinished {
+		then() // the output has stopped, so deletions are left to the successor
+		return
+	}
 	if c.m.cfg.Journal != nil && !suspended {
 		// A job that has not ended for whoever leads next must find all that it had.
 		c.journal.recorded = func() { c.settle(effects, then) }
@@ -101,6 +105,9 @@ func (c *checkpoints) delete(d deletion) {
 }
 
 func (c *checkpoints) nextDelete() {
+	if c.core.Halted() {
+		return // Close would wait for it
+	}
 	for len(c.deleting) < deletesAtOnce && len(c.deletes) > 0 {
 		if c.cleaned != nil && len(c.deleting) > 0 {
 			return // at the end in order: the folder goes last

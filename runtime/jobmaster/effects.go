@@ -40,7 +40,7 @@ func (m *JobMaster) carryOut(e scheduler.Effect) {
 	now := time.Now()
 	switch e := e.(type) {
 	case scheduler.RequestSlots:
-		m.applyPool(m.pool.Request(now, e.Requests))
+		m.applyPool(m.pool.Request(now, m.handOver.prefer(e.Requests)))
 	case scheduler.AdoptSlots: // endTakeOver has done it
 	case scheduler.ReturnSlots:
 		m.applyPool(m.pool.Return(now, e.Slots))
@@ -83,6 +83,9 @@ func (m *JobMaster) logFailure(e scheduler.FailureRecorded) {
 func (m *JobMaster) statusChanged(e scheduler.StatusChanged) {
 	m.log.Info("job changed", keyFrom, e.From, keyTo, e.To)
 	m.note(e)
+	if e.From == core.JobCreated {
+		close(m.begun)
+	}
 	if e.To == core.JobRestarting && m.onTrial() {
 		m.tried()
 	}
@@ -112,6 +115,7 @@ func (m *JobMaster) applyPool(effects []slots.PoolEffect) {
 				a.Host = tm.host
 			}
 			assigned = append(assigned, a)
+			m.handOver.placed[e.Request] = e.Slot
 		case slots.PoolLost:
 			lost, cause = append(lost, e.Request), e.Cause
 		case slots.PoolFailed:
@@ -370,6 +374,9 @@ func (m *JobMaster) dropTaskManager(id core.ResourceID, kind core.Kind, cause er
 func (m *JobMaster) finish() {
 	status := m.exec.Status()
 	m.ending = 2
+	if status == core.JobFinished {
+		m.suspend = m.checkpoints.core.HandOver(time.Now())
+	}
 	m.checkpoints.ended(status, m.endedPart)
 	m.final = m.exec.Archive(time.Now(), "")
 	m.explainExits(m.final)
@@ -383,8 +390,11 @@ func (m *JobMaster) finish() {
 		m.monitor.Forget(tm.id)
 		tm.queue = nil // what waits is for tasks that have ended
 	}
-	over := !m.suspended(status)
-	m.rm.disconnect(status.String(), func() { m.leave(tms, status.String(), over) })
+	if m.suspended(status) { // the slots stay with the job
+		m.handOver.keep(tms)
+		tms = nil
+	}
+	m.rm.disconnect(status.String(), func() { m.leave(tms, status.String()) })
 }
 
 // endedPart notes that one of the things that follow the end of a job is over: its slots were given back, or what it does
@@ -395,8 +405,8 @@ func (m *JobMaster) endedPart() {
 	}
 }
 
-// leave tells TaskManagers that the job has ended here: they free its slots. over says that it does not go on elsewhere.
-func (m *JobMaster) leave(tms []*taskManager, status string, over bool) {
+// leave tells TaskManagers that the job has ended: they free its slots.
+func (m *JobMaster) leave(tms []*taskManager, status string) {
 	open := len(tms)
 	if open == 0 {
 		m.endedPart()
@@ -404,7 +414,7 @@ func (m *JobMaster) leave(tms []*taskManager, status string, over bool) {
 	for _, tm := range tms {
 		m.post(tm, func(ctx context.Context) error {
 			_, err := tm.gateway.DisconnectJobMaster(ctx, &pb.JobMasterLostRequest{
-				JobId: m.cfg.Job.ID.Bytes(), JobMasterToken: m.token.Bytes(), Cause: "the job is " + status, Over: over,
+				JobId: m.cfg.Job.ID.Bytes(), JobMasterToken: m.token.Bytes(), Cause: "the job is " + status, Over: true,
 			})
 			return err
 		}, func(err error) {

@@ -588,3 +588,22 @@ func (c *cluster) wantGivenBack(m *JobMaster, status string) {
 		}
 	}
 }
+
+// HandOverSlots offers all slots to the successor.
+func (tm *fakeTM) HandOverSlots(_ context.Context, in *pb.HandOverSlotsRequest) (*pb.HandOverSlotsResponse, error) {
+	token, err := core.TokenFromBytes(in.GetJobMasterToken())
+	if err != nil {
+		return nil, err
+	}
+	tm.c.mu.Lock()
+	defer tm.c.mu.Unlock()
+	var offers []*pb.SlotOffer
+	for i, alloc := range tm.slots {
+		if alloc != (core.AllocationID{}) {
+			offers = append(offers, &pb.SlotOffer{AllocationId: alloc.Bytes(), Slot: int32(i), DataAddress: "data-" + string(tm.id)})
+		}
+	}
+	master := rpc.Address{Server: in.GetJobMasterAddress(), Endpoint: in.GetJobMasterEndpoint(), Token: token}
+	tm.c.wg.Go(func() { tm.offer(master, offers) })
+	return &pb.HandOverSlotsResponse{}, nil
+}

@@ -77,6 +77,9 @@ func (m *JobMaster) from(op, resource string) (*taskManager, error) {
 // OfferSlots implements rpc.JobMasterGateway.
 func (g *gateway) OfferSlots(ctx context.Context, in *pb.OfferSlotsRequest) (*pb.OfferSlotsResponse, error) {
 	m := g.m
+	if err := m.awaitRequests(ctx); err != nil {
+		return nil, err
+	}
 	return rpc.Call(ctx, m.ep, func() (*pb.OfferSlotsResponse, error) {
 		tm, err := m.from("offer slots", in.GetResourceId())
 		if err != nil {

@@ -40,7 +40,8 @@ type JobMaster struct {
 	ended   chan struct{} // closed when final is there
 	done    chan struct{} // closed when the slots were given back too
 	closed  chan struct{} // closed by Close
-	settles chan struct{} // closed when all tasks run for the first time
+	settles chan struct{} // closed when all tasks run for the first time; in an upgrade, at the first checkpoint
+	begun   chan struct{} // closed when the job has asked for its slots, or will not
 	broken  chan struct{} // closed by a panic of the main goroutine; fault is there
 	fault   error
 	once    sync.Once // of Close
@@ -60,6 +61,7 @@ type JobMaster struct {
 	tms         map[core.ResourceID]*taskManager
 	monitor     *rpc.Monitor[core.ResourceID]
 	rm          *resourceManager
+	handOver    handOver
 
 	taking    *takeOver          // nil: the job is not being taken over, or not any more
 	effects   []scheduler.Effect // to be carried out, in order
@@ -67,7 +69,8 @@ type JobMaster struct {
 	restart   time.Time          // when the scheduler wants a Tick; zero: not
 	suspend   bool               // the job is stopped to go on with another JobMaster
 	restarts  int                // while it is on trial
-	settled   bool               // all tasks have run at the same time
+	ran       bool               // all tasks have run at the same time
+	settled   bool               // settles is closed
 	dissolved bool               // nobody will go on with the job
 	ending    int                // what is still to be done after the end of the job, see endedPart
 	timerAt   time.Time          // when the timer is due; zero: none
@@ -114,6 +117,8 @@ func newJobMaster(cfg config) (*JobMaster, error) {
 		done:      make(chan struct{}),
 		closed:    make(chan struct{}),
 		settles:   make(chan struct{}),
+		begun:     make(chan struct{}),
+		handOver:  handOver{placed: map[int]slots.PoolSlot{}},
 		broken:    make(chan struct{}),
 		graphJSON: graphJSON,
 		secret:    []byte(rand.Text()),
@@ -167,6 +172,7 @@ func (m *JobMaster) Start() error {
 		return fmt.Errorf("start job master: %w", err)
 	}
 	m.ep.Run(func() {
+		m.takeSlots()
 		m.rm.connect()
 		m.limitTrial()
 		m.checkpoints.start(begin)

@@ -60,7 +60,15 @@ func reserved(cfg *config) int64 {
 func (c *checkpoints) store(e checkpoint.StorePointers) {
 	m, j := c.m, &c.journal
 	if c.core.Undecided() { // else it is about ids, and the latest checkpoint is what it was
-		j.told.attempts, j.told.finished, j.told.run = attemptsToProto(m.cfg.Job.Vertices, m.exec.Generations()), e.Pointers.GetFinished(), m.exec.Graph().Bytes()
+		generations, finished := m.exec.Generations(), e.Pointers.GetFinished()
+		if c.core.StoresHalt() {
+			generations, finished = restarted(generations, m.exec.Graph()), nil
+		}
+		j.told.attempts, j.told.finished = attemptsToProto(m.cfg.Job.Vertices, generations), finished
+		j.told.run = m.exec.Graph().Bytes()
+	}
+	if c.core.StoresCheckpoint() {
+		m.pass() // the checkpoint may count from now on, so there is no way back to the previous graph
 	}
 	e.Pointers.First, e.Pointers.Attempts, e.Pointers.Finished, e.Pointers.Run = j.told.first, j.told.attempts, j.told.finished, j.told.run
 	pointers := proto.CloneOf(e.Pointers)
@@ -81,6 +89,17 @@ func (c *checkpoints) store(e checkpoint.StorePointers) {
 		c.run(c.core.Stored(time.Now()))
 		c.decided()
 	})
+}
+
+// restarted returns the generations that follow a restart. The pointer of a halting checkpoint names those, so that the
+// next leader adopts none of the halted tasks: it would take their end for the end of the job.
+func restarted(of map[core.VertexID][]scheduler.Generation, run core.GraphID) map[core.VertexID][]scheduler.Generation {
+	for _, subtasks := range of {
+		for i, g := range subtasks {
+			subtasks[i] = scheduler.Generation{Graph: run, Attempt: g.Attempt + 1}
+		}
+	}
+	return of
 }
 
 // storeWaits says why a checkpoint does not count yet.

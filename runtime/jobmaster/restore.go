@@ -29,7 +29,7 @@ func (c *checkpoints) start(begin func()) {
 	m := c.m
 	restore := m.cfg.Job.Restore
 	if m.cfg.resume != nil {
-		restore = graph.Restore{}
+		restore = graph.Restore{AllowNonRestored: c.dropsOwnState()}
 		if l := c.core.Latest(); l != nil {
 			restore.Path = l.Folder
 		}
@@ -109,7 +109,7 @@ func (c *checkpoints) start(begin func()) {
 			err = c.takeOver(f.kept)
 		case f.meta == nil:
 		case m.cfg.resume != nil:
-			c.core.Recovered(now)
+			c.core.Resumed(now, f.meta.GetCoordinators())
 			err = m.restoreSources(f.meta.CheckpointMetadata)
 		default:
 			err = c.restoredFrom(now, f.meta, restore.Claim)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/flink-go/flink-go/core"
@@ -14,21 +13,18 @@ import (
 	"github.com/flink-go/flink-go/internal/jobmasterapi"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
+	"github.com/flink-go/flink-go/scheduler"
 )
 
-// Suspend ends the tasks of the job and gives its slots back, but not the job: its checkpoints stay, and a Successor goes on
+// Suspend ends the tasks of the job, but not the job: its slots and checkpoints stay, and a Successor goes on
 // from the latest. It returns when all that is done. An error of kind Conflict says that the job has ended, or is about to: whoever canceled
 // it, if only by a savepoint, may have started another one from there.
 func (m *JobMaster) Suspend(ctx context.Context) error {
 	const op = "suspend job"
 	_, err := rpc.Call(ctx, m.ep, func() (struct{}, error) {
-		switch s := m.exec.Status(); {
-		case s.Terminal():
-			return struct{}{}, m.hasEnded(op)
-		case s == core.JobCancelling, s == core.JobFailing:
-			return struct{}{}, core.E(op, core.Conflict, m.cfg.Job.ID.String(), fmt.Errorf("the job is %s", s))
-		case m.checkpoints.core.Ending():
-			return struct{}{}, core.E(op, core.Conflict, m.cfg.Job.ID.String(), errors.New("the job is to end with a savepoint"))
+		if err := m.suspendable(op); err != nil {
+			return struct{}{}, err
 		}
 		m.suspend = true
 		m.apply(m.exec.Cancel(time.Now()))
@@ -37,6 +33,62 @@ func (m *JobMaster) Suspend(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return m.awaitSuspension(ctx, op)
+}
+
+// suspendable refuses a job that has ended or is about to.
+func (m *JobMaster) suspendable(op string) error {
+	switch s := m.exec.Status(); {
+	case s.Terminal():
+		return m.hasEnded(op)
+	case s == core.JobCancelling, s == core.JobFailing:
+		return core.E(op, core.Conflict, m.cfg.Job.ID.String(), fmt.Errorf("the job is %s", s))
+	case m.checkpoints.core.Ending():
+		return core.E(op, core.Conflict, m.cfg.Job.ID.String(), errors.New("the job is to end with a savepoint"))
+	}
+	return nil
+}
+
+// haltInterval is how often Halt looks whether its checkpoint has failed. It learns of success at once.
+const haltInterval = 50 * time.Millisecond
+
+// Halt implements jobmasterapi.Switchable.
+func (m *JobMaster) Halt(ctx context.Context, id string) (o scheduler.CheckpointOperation, err error) {
+	const op = "halt job"
+	trigger := "halt-" + id
+	_, err = rpc.Call(ctx, m.ep, func() (struct{}, error) {
+		if err := m.suspendable(op); err != nil {
+			return struct{}{}, err
+		}
+		request := checkpoint.Request{ID: trigger, Kind: checkpoint.Periodic, Halt: true}
+		effects, err := m.checkpoints.core.Request(time.Now(), request)
+		m.checkpoints.run(effects)
+		return struct{}{}, err
+	})
+	for err == nil && !o.Done {
+		select {
+		case <-m.ended:
+			if err := m.awaitSuspension(ctx, op); err != nil {
+				return o, err
+			}
+		case <-time.After(haltInterval):
+		}
+		o, err = m.CheckpointOperation(ctx, trigger)
+	}
+	switch {
+	case err != nil:
+		return o, err
+	case o.Failure != nil:
+		return o, core.E(op, core.Unavailable, m.cfg.Job.ID.String(), errors.New(o.Failure.Message))
+	}
+	return o, m.awaitSuspension(ctx, op)
+}
+
+// Unaligned implements jobmasterapi.Switchable.
+func (m *JobMaster) Unaligned() bool { return m.checkpoints.settings.Unaligned }
+
+// awaitSuspension returns when the job has ended here and a Successor may be made.
+func (m *JobMaster) awaitSuspension(ctx context.Context, op string) error {
 	for _, step := range []<-chan struct{}{m.ended, m.done} {
 		select {
 		case <-step:
@@ -93,77 +145,58 @@ func (m *JobMaster) Dissolve(ctx context.Context) {
 	}
 }
 
-// suspended tells whether a job that has ended here is to go on elsewhere: it was suspended, or it was on trial and its tasks
-// have never run.
+// suspended tells whether a job that has ended here is to go on elsewhere: it was suspended or halted, or it has failed
+// its trial.
 func (m *JobMaster) suspended(end core.JobStatus) bool {
-	return m.suspend && end == core.JobCanceled || m.onTrial() && end == core.JobFailed
-}
-
-// onTrial tells whether another graph of the job waits for what becomes of this one.
-func (m *JobMaster) onTrial() bool { return m.cfg.trial && !m.settled }
-
-// mostRestarts is how often a job on trial may restart before all of its tasks run.
-const mostRestarts = 3
-
-// tried ends a trial that would go on for ever, such as one whose new tasks cannot be opened: restart strategies have no end by default.
-func (m *JobMaster) tried() {
-	if m.restarts++; m.restarts == mostRestarts {
-		err := fmt.Errorf("it has restarted %d times before all of its tasks ran: %w", m.restarts, m.exec.Failure())
-		m.apply(m.exec.Fail(time.Now(), m.failure(core.E("run job", core.Invalid, m.cfg.Job.ID.String(), err))))
-	}
-}
-
-// limitTrial ends a trial whose tasks neither run nor fail, because they hang in Open, say.
-func (m *JobMaster) limitTrial() {
-	if !m.onTrial() {
-		return
-	}
-	m.ep.After(m.cfg.RescaleTimeout, func() {
-		if !m.onTrial() {
-			return
-		}
-		var starting []string
-		for n, v := range m.exec.Archive(time.Now(), "").Vertices {
-			for i, s := range v.Subtasks {
-				if state := s.Current.State; state == core.ExecutionDeploying || state == core.ExecutionInitializing {
-					name := m.cfg.Job.Vertices[n].Name
-					starting = append(starting, fmt.Sprintf("%s (%d/%d) is %s", name, i+1, len(v.Subtasks), state))
-				}
-			}
-		}
-		if len(starting) == 0 { // it waits for slots or a restart, which have limits of their own
-			m.limitTrial()
-			return
-		}
-		err := fmt.Errorf("its tasks did not start within %s (execution.rescale.timeout): %s",
-			m.cfg.RescaleTimeout, strings.Join(starting[:min(len(starting), 3)], ", "))
-		m.apply(m.exec.Fail(time.Now(), m.failure(core.E("run job", core.Invalid, m.cfg.Job.ID.String(), err))))
-	})
+	return m.suspend && end != core.JobFailed || m.onTrial() && end == core.JobFailed
 }
 
 // Successor prepares the JobMaster that goes on with another graph of the job, after this one was suspended and closed. A
-// successor on trial whose job fails before all of its tasks run, for whatever reason, keeps the checkpoints, so that
+// successor on trial whose job fails before it has Settled, for whatever reason, keeps the checkpoints, so that
 // yet another one can go on with the graph that there was before: it can be asked for its own successor.
 func (m *JobMaster) Successor(job *graph.JobGraph, trial bool) (*JobMaster, error) {
 	cfg := m.cfg
 	cfg.owner, cfg.Graph = cfg.identity(), core.GraphID{}
 	cfg.Run++
 	cfg.Job, cfg.trial, cfg.resume = job, trial, m.checkpoints.core
+	cfg.upgrade, cfg.prepared = false, ""
+	if planned := m.handOver.next; trial {
+		cfg.upgrade, cfg.prepared = planned.Upgrade, planned.ID
+	}
+	if err := m.canResume(job); err != nil {
+		return nil, err
+	}
 	next, err := newJobMaster(cfg)
-	if err == nil && next.checkpoints.folder != m.checkpoints.folder { // the Coordinator stays in its own, and tasks would write to the other
-		return nil, errors.Join(core.E("succeed job master", core.Invalid, job.ID.String(),
-			fmt.Errorf("the graph has its checkpoints in %q, and the job has them in %q", next.checkpoints.folder, m.checkpoints.folder)), next.Close())
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		next.checkpoints.journal.told, next.checkpoints.undone = m.checkpoints.journal.told, m.checkpoints.left() // m is closed
-	}
-	if err == nil && m.isEnded() {
+	// m is closed, so its state may be read here.
+	next.checkpoints.journal.told, next.checkpoints.undone = m.checkpoints.journal.told, m.checkpoints.left()
+	next.secret = m.secret // prepared workers have it
+	next.handOver.inherit(&m.handOver, m.token)
+	if m.isEnded() {
 		next.exec.Continues(m.final)
 	}
-	return next, err
+	return next, nil
 }
 
-var _ jobmasterapi.Rescalable = (*JobMaster)(nil)
+// canResume refuses a graph with unusable checkpoint settings. The Coordinator cannot move to another directory.
+func (m *JobMaster) canResume(job *graph.JobGraph) error {
+	cfg := m.cfg
+	cfg.Job = job
+	c, err := settingsOf(&cfg)
+	if err == nil && c.folder != m.checkpoints.folder {
+		err = core.E("switch job", core.Invalid, job.ID.String(), fmt.Errorf(
+			"the checkpoint directory would change from %q to %q: stop the job with a savepoint for that",
+			m.checkpoints.folder, c.folder))
+	}
+	return err
+}
+
+var (
+	_ jobmasterapi.Rescalable = (*JobMaster)(nil)
+	_ jobmasterapi.Switchable = (*JobMaster)(nil)
+)
 
 // HandOver is Successor for the Dispatcher, which knows JobMasters only by their interface.
 func (m *JobMaster) HandOver(job *graph.JobGraph, trial bool) (jobmasterapi.JobMaster, error) {
@@ -174,7 +207,7 @@ func (m *JobMaster) HandOver(job *graph.JobGraph, trial bool) (jobmasterapi.JobM
 	return next, nil
 }
 
-// Settled returns when all tasks run; an error of kind Conflict says that the job ended before.
+// Settled returns when all tasks run or, after an upgrade, at the first checkpoint; an error of kind Conflict says that the job ended before.
 func (m *JobMaster) Settled(ctx context.Context) error {
 	const op = "wait for tasks"
 	select {

@@ -30,6 +30,8 @@ type job struct {
 	vertices []core.VertexID
 	worker   *workerEntry // nil before the first SubmitTasks and after its exit
 	workers  int          // number of workers so far
+	prepared *prepared    // the worker of the job's next graph; nil: none
+	heir     *job         // has taken the slots over, and waits for the worker's end; nil: none
 
 	attempts map[core.ExecutionAttemptID]*attempt
 	// newest is the highest attempt number seen per subtask. Deployments and cancellations may be repeated and may
@@ -79,7 +81,16 @@ type attempt struct {
 
 // newJob makes the job of a first slot. The data listener is bound here.
 func (t *TaskExecutor) newJob(id core.JobID, master rpc.Address) (*job, error) {
-	j := &job{
+	j := t.emptyJob(id, master)
+	if err := t.listen(j); err != nil {
+		return nil, err
+	}
+	t.jobs[id] = j
+	return j, nil
+}
+
+func (t *TaskExecutor) emptyJob(id core.JobID, master rpc.Address) *job {
+	return &job{
 		id:       id,
 		master:   master,
 		gateway:  t.cfg.Service.JobMaster(master),
@@ -89,11 +100,6 @@ func (t *TaskExecutor) newJob(id core.JobID, master rpc.Address) (*job, error) {
 		ended:    make(map[subtask]*pb.TaskReport),
 		sources:  make(sources),
 	}
-	if err := t.listen(j); err != nil {
-		return nil, err
-	}
-	t.jobs[id] = j
-	return j, nil
 }
 
 func (t *TaskExecutor) listen(j *job) error {
@@ -235,7 +241,7 @@ func (t *TaskExecutor) offer(j *job) {
 }
 
 func (t *TaskExecutor) slotOffer(j *job, s slots.TableSlot) *pb.SlotOffer {
-	return &pb.SlotOffer{AllocationId: s.Alloc.Bytes(), Slot: int32(s.Number), Profile: profileToProto(s.Profile), DataAddress: t.dataAddress(j)}
+	return &pb.SlotOffer{AllocationId: s.Alloc.Bytes(), Slot: int32(s.Number), Profile: profileToProto(s.Profile), DataAddress: t.dataAddress(j.listener)}
 }
 
 // offered takes the answer to an offer: slots that the JobMaster does not want are freed.
@@ -279,9 +285,9 @@ func (t *TaskExecutor) ownInactive(j *job) []slots.TableSlot {
 	})
 }
 
-// dataAddress is where peers reach the worker of the job: the host and port that are announced.
-func (t *TaskExecutor) dataAddress(j *job) string {
-	addr := j.listener.Addr()
+// dataAddress is where peers reach a worker's listener: the host and port that are announced.
+func (t *TaskExecutor) dataAddress(l net.Listener) string {
+	addr := l.Addr()
 	if tcp, ok := addr.(*net.TCPAddr); ok && t.cfg.DataHost != "" {
 		return net.JoinHostPort(t.cfg.DataHost, fmt.Sprint(cmp.Or(t.cfg.DataPort, tcp.Port)))
 	}
@@ -375,6 +381,7 @@ func (t *TaskExecutor) jobMasterGone(j *job, cause string) {
 		delete(t.jobs, j.id)
 	}
 	t.ending[j] = struct{}{}
+	t.discardPrepared(j)
 	for alloc := range j.allocs {
 		t.table.Release(alloc)
 	}
@@ -401,6 +408,7 @@ func (t *TaskExecutor) endGone(j *job) {
 	}
 	t.closeListener(j)
 	delete(t.ending, j)
+	t.releaseHeir(j)
 	if t.jobs[j.id] == nil {
 		t.cfg.Workers.JobGone(j.id)
 	}

@@ -36,6 +36,9 @@ func (t *TaskExecutor) jobMasterLost(j *job, cause string) {
 
 // valuable tells whether there is anything that another JobMaster could take over.
 func (j *job) valuable() bool {
+	if j.worker != nil && len(j.graph) == 0 {
+		return false // the worker was prepared for a graph that another JobMaster may not have
+	}
 	return len(j.attempts) > 0 || len(j.ended) > 0 || j.wasRegistered && len(j.allocs) > 0
 }
 
@@ -121,6 +124,7 @@ func (t *TaskExecutor) leader(ctx context.Context, asked rpc.Address, pause time
 // follow registers an orphaned job at a JobMaster. What another one would not understand is not told to it.
 func (t *TaskExecutor) follow(j *job, at rpc.Address) {
 	if at != j.master {
+		t.discardPrepared(j) // the upgrade was lost with its JobMaster
 		j.out.items = slices.DeleteFunc(j.out.items, func(o outgoing) bool { return o.state == nil })
 		waiting := make([]*attempt, 0, len(j.attempts))
 		for _, a := range j.attempts {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -142,7 +143,7 @@ func (t *TaskExecutor) submit(in *pb.SubmitTasksRequest) error {
 		return nil
 	}
 	if j.worker == nil {
-		t.startWorker(j, in)
+		j.worker = t.startWorker(j, j.graph, j.listener, in.GetBlobAddress(), in.GetDataSecret())
 	}
 	deploy := &pb.SubmitTasksRequest{
 		JobId:        in.GetJobId(),
@@ -187,24 +188,24 @@ func (j *job) note(id core.ExecutionAttemptID) {
 	j.newest[subtask{id.Graph, id.Vertex, id.Subtask}] = id.Attempt
 }
 
-func (t *TaskExecutor) startWorker(j *job, in *pb.SubmitTasksRequest) {
+func (t *TaskExecutor) startWorker(j *job, graph []byte, l net.Listener, blobs string, secret []byte) *workerEntry {
 	w := &workerEntry{t: t, job: j, number: j.workers, slots: len(j.allocs)}
 	j.workers++
-	j.worker = w
 	t.running[w] = struct{}{}
 	w.worker = t.cfg.Workers.Start(WorkerSpec{
 		Job:         j.id,
-		Graph:       j.graph,
-		Blobs:       t.cfg.Service.Blob(rpc.Address{Server: in.GetBlobAddress(), Endpoint: "blob"}),
+		Graph:       graph,
+		Blobs:       t.cfg.Service.Blob(rpc.Address{Server: blobs, Endpoint: "blob"}),
 		Slots:       len(j.allocs),
 		Profile:     t.cfg.SlotProfile,
 		Settings:    worker.Settings(t.cfg.Settings),
 		Number:      w.number,
-		Listener:    j.listener,
-		DataAddress: t.dataAddress(j),
-		Secret:      in.GetDataSecret(),
+		Listener:    l,
+		DataAddress: t.dataAddress(l),
+		Secret:      secret,
 		Registry:    t.topics(j.id),
 	}, w)
+	return w
 }
 
 // topics is the registry as a worker of the job may use it.
@@ -340,6 +341,9 @@ func (t *TaskExecutor) workerExited(w *workerEntry, cause *pb.ErrorInfo) {
 	}
 	if j.worker == w {
 		j.worker = nil
+	}
+	if p := j.prepared; p != nil && p.worker == w {
+		p.exited(cause)
 	}
 	for _, a := range j.attemptsOf(w) {
 		state := core.ExecutionFailed

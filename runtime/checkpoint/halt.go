@@ -1,0 +1,65 @@
+package checkpoint
+
+import (
+	"slices"
+	"time"
+
+	pb "github.com/flink-go/flink-go/rpc/proto"
+)
+
+// A halting checkpoint (Request.Halt) belongs to the job like a periodic one, but its tasks treat it as a stop
+// savepoint. They emit nothing after its barrier, so the next graph repeats no record.
+
+func (op *operation) halts() bool { return op.Halt }
+
+func (p *pending) halts() bool { return slices.ContainsFunc(p.askedBy, (*operation).halts) }
+
+// Halting tells whether a halting checkpoint was requested and has not failed.
+func (c *Coordinator) Halting() bool {
+	return c.Halted() || slices.ContainsFunc(c.queue, (*operation).halts) ||
+		slices.ContainsFunc(c.pending, (*pending).halts)
+}
+
+// Halted tells whether a halting checkpoint is complete and its tasks are finishing.
+func (c *Coordinator) Halted() bool { return c.stop != nil && c.stop.Halt }
+
+// StoresCheckpoint tells whether the pending StorePointers completes a checkpoint.
+func (c *Coordinator) StoresCheckpoint() bool {
+	return c.pointers.sent != nil && c.pointers.sent.of != nil
+}
+
+// StoresHalt tells whether the pending StorePointers completes a halting checkpoint.
+func (c *Coordinator) StoresHalt() bool { return c.StoresCheckpoint() && c.pointers.sent.of.halts() }
+
+// HandOver is called when all tasks have finished. It tells whether a halting checkpoint made them, so that the job is
+// not over, and then completes that request.
+func (c *Coordinator) HandOver(now time.Time) bool {
+	if !c.Halted() {
+		return false
+	}
+	c.begin(now)
+	c.ops.finish(c.stop, c.now, c.stop.Location, nil)
+	c.stop = nil
+	return true
+}
+
+// Reconfigure applies the settings of the graph that Move has installed, except for the directory.
+func (c *Coordinator) Reconfigure(s Settings, backend string) {
+	if s.Interval != c.cfg.Settings.Interval {
+		c.Postpone()
+	}
+	c.cfg.Settings, c.cfg.Backend = s, backend
+	c.store.retained, c.failures = s.Retained, failures{tolerable: s.TolerableFailures}
+}
+
+// Postpone makes the next checkpoint due one interval after all tasks run, even if one is overdue.
+func (c *Coordinator) Postpone() { c.next, c.again, c.hurry = time.Time{}, false, false }
+
+// Resumed says that the tasks of the graph that Move has installed start from the latest checkpoint. sources are its
+// split assigners: a graph with Provisional sources may roll back to it, even if the previous graph had none.
+func (c *Coordinator) Resumed(now time.Time, sources []*pb.CoordinatorSnapshot) {
+	c.Recovered(now)
+	if l := c.store.latest(); l != nil && c.final.provisional() {
+		l.Sources = sources
+	}
+}

@@ -1,0 +1,148 @@
+package dispatcher
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/rpc"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/scheduler"
+)
+
+const opUpgrade = "upgrade job"
+
+// UpgradeJob switches a job to the given graph or, without one, to its previous version. It answers when the program
+// is replicated; RequestCheckpointOperation tells the outcome. On failure the job continues with its current version.
+func (d *Dispatcher) UpgradeJob(ctx context.Context, in *pb.UpgradeJobRequest) (*pb.UpgradeJobResponse, error) {
+	plan := func(r *jobManagerRunner) (*move, error) { return d.rollback(r, in) }
+	if len(in.GetJobGraph()) > 0 {
+		job, _, err := d.nextGraph(opUpgrade, in.GetJobGraph(), in.GetAllowNonRestored())
+		if err != nil {
+			return nil, err
+		}
+		program := job.Program.Blob
+		// The program is kept during this call, and dropped afterward unless the move needs it.
+		dropping, err := rpc.Call(context.WithoutCancel(ctx), d.endpoint, func() (<-chan struct{}, error) {
+			d.programs[program]++
+			return d.dropping[program], nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		defer d.endpoint.Run(func() { d.released(program) })
+		if err := d.spread(ctx, program, dropping); err != nil {
+			return nil, core.E(opUpgrade, core.KindOf(err), job.ID.String(), err)
+		}
+		plan = func(r *jobManagerRunner) (*move, error) {
+			stored := r.record.durable.Load()
+			number := 1 + max(1, stored.GetVersion().GetNumber(), stored.GetPrevious().GetNumber())
+			return d.upgrade(r, job, number, in.GetTriggerId())
+		}
+	}
+	return &pb.UpgradeJobResponse{}, d.beginMove(ctx, opUpgrade, in.GetJobId(), in.GetTriggerId(), plan)
+}
+
+func (d *Dispatcher) rollback(r *jobManagerRunner, in *pb.UpgradeJobRequest) (*move, error) {
+	const op = "roll back job"
+	previous := r.record.durable.Load().GetPrevious()
+	if previous == nil {
+		return nil, core.E(op, core.Conflict, r.id.String(), errors.New("it has no previous version: it was never upgraded"))
+	}
+	job, _, err := d.nextGraph(op, previous.GetJobGraph(), in.GetAllowNonRestored())
+	if err != nil {
+		return nil, err
+	}
+	return d.upgrade(r, job, previous.GetNumber(), in.GetTriggerId())
+}
+
+// upgrade plans the move to another version. The current one becomes the previous one.
+func (d *Dispatcher) upgrade(r *jobManagerRunner, to *graph.JobGraph, number int32, trigger string) (*move, error) {
+	to.ClientTimeout = r.job.ClientTimeout // the client that submitted the job is still attached
+	raw, err := encodeGraph(to)
+	if err != nil {
+		return nil, err
+	}
+	previous := proto.CloneOf(r.version())
+	previous.JobGraph, previous.TriggerId = r.record.durable.Load().GetJobGraph(), ""
+	if size := len(raw) + len(previous.GetJobGraph()); size > maxGraph {
+		return nil, core.E(opUpgrade, core.TooLarge, r.id.String(), fmt.Errorf(
+			"the graphs of both versions have %d bytes, and at most %d can be stored: stop the job with a savepoint",
+			size, maxGraph))
+	}
+	version := &pb.JobVersion{
+		Number: number, Program: to.Program.Blob.Bytes(), ProgramName: to.Program.Name,
+		SinceMillis: d.now().UnixMilli(), TriggerId: trigger,
+	}
+	return &move{kind: kindUpgrade, to: to, version: version, store: func(stored *pb.RegisteredJob) {
+		stored.JobGraph, stored.Version, stored.Previous = raw, version, previous
+	}}, nil
+}
+
+// version is the stored version of the job.
+func (r *jobManagerRunner) version() *pb.JobVersion {
+	if v := r.entry().GetVersion(); v != nil {
+		return v
+	}
+	job := r.job
+	if r.move != nil {
+		job = r.move.from
+	}
+	return &pb.JobVersion{
+		Number: 1, Program: r.original.Bytes(), ProgramName: job.Program.Name, SinceMillis: r.submitted.UnixMilli(),
+	}
+}
+
+// entry is the job's entry in the registry, nil until it is stored.
+func (r *jobManagerRunner) entry() *pb.RegisteredJob {
+	if r.record == nil {
+		return nil
+	}
+	return r.record.durable.Load()
+}
+
+func (r *jobManagerRunner) versions() *scheduler.JobVersions {
+	all := &scheduler.JobVersions{Current: *shownVersion(r.version()), Previous: shownVersion(r.entry().GetPrevious())}
+	if mv := r.move; mv != nil && !r.moves[mv.trigger].Done {
+		all.Pending = shownVersion(mv.version)
+	}
+	return all
+}
+
+func shownVersion(v *pb.JobVersion) *scheduler.JobVersion {
+	if v == nil {
+		return nil
+	}
+	return &scheduler.JobVersion{
+		Number: int(v.GetNumber()), Program: v.GetProgramName(), Blob: programOf(v), Since: v.GetSinceMillis(),
+	}
+}
+
+func programOf(v *pb.JobVersion) (key core.BlobKey) {
+	copy(key[:], v.GetProgram())
+	return key
+}
+
+// recount keeps the programs that the job runs, may return to, or is switching to, and releases the others.
+func (d *Dispatcher) recount(r *jobManagerRunner) {
+	needs := []core.BlobKey{r.job.Program.Blob}
+	if !r.over {
+		needs = append(needs, programOf(r.version()), programOf(r.entry().GetPrevious()))
+		if r.move != nil {
+			needs = append(needs, r.move.to.Program.Blob)
+		}
+		needs = slices.DeleteFunc(needs, core.BlobKey.IsZero)
+	}
+	for _, program := range needs {
+		d.programs[program]++
+	}
+	for _, program := range r.programs {
+		d.released(program)
+	}
+	r.programs = needs
+}

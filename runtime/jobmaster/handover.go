@@ -1,0 +1,186 @@
+package jobmaster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/jobmasterapi"
+	"github.com/flink-go/flink-go/internal/retry"
+	"github.com/flink-go/flink-go/rpc"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/slots"
+)
+
+// handOver is how the slots of a job pass from one JobMaster to its successor. They stay allocated to the job, so the
+// ResourceManager cannot give them to another one.
+type handOver struct {
+	next jobmasterapi.Switch // that was prepared last
+
+	holders      map[core.ResourceID]rpc.Address // TaskManagers that keep slots of a JobMaster that has ended
+	predecessors [][]byte                        // tokens of those JobMasters
+	placed       map[int]slots.PoolSlot          // the latest slot of each request
+	former       map[int]slots.PoolSlot          // the same, of the predecessor
+}
+
+const (
+	// maxPredecessors covers a graph that fails its trial before it has received the slots.
+	maxPredecessors = 2
+	handOverTries   = 3
+	preparePause    = 100 * time.Millisecond
+)
+
+// keep notes the TaskManagers of a job that is suspended.
+func (h *handOver) keep(tms []*taskManager) {
+	if h.holders == nil {
+		h.holders = map[core.ResourceID]rpc.Address{}
+	}
+	for _, tm := range tms {
+		h.holders[tm.id], tm.gone = tm.address, true
+	}
+}
+
+func (h *handOver) inherit(from *handOver, token core.Token) {
+	h.holders, h.former = maps.Clone(from.holders), from.placed
+	h.predecessors = append([][]byte{token.Bytes()}, from.predecessors...)
+	h.predecessors = h.predecessors[:min(len(h.predecessors), maxPredecessors)]
+}
+
+// prefer lets subtasks return to the slots that they had under the predecessor, where their local state is.
+func (h *handOver) prefer(requests []slots.PoolRequest) []slots.PoolRequest {
+	for i := range requests {
+		if s, ok := h.former[requests[i].ID]; ok && requests[i].PreferOn == "" {
+			requests[i].Prefer, requests[i].PreferOn = s.Alloc, s.Slot.Resource
+		}
+	}
+	return requests
+}
+
+// takeSlots asks for the slots of the predecessor. A TaskManager that is not reached frees them when it notices that
+// their JobMaster is gone, and the ResourceManager replaces them.
+func (m *JobMaster) takeSlots() {
+	h, own := &m.handOver, m.Address()
+	in := &pb.HandOverSlotsRequest{
+		JobId: m.cfg.Job.ID.Bytes(), Predecessors: h.predecessors, Prepared: m.cfg.prepared,
+		JobMasterAddress: own.Server, JobMasterEndpoint: own.Endpoint, JobMasterToken: own.Token.Bytes(),
+	}
+	for _, id := range slices.Sorted(maps.Keys(h.holders)) {
+		tm := m.cfg.Service.TaskExecutor(h.holders[id])
+		rpc.Await(m.ep, func(ctx context.Context) (_ *pb.HandOverSlotsResponse, err error) {
+			for range handOverTries {
+				once, cancel := context.WithTimeout(ctx, m.cfg.RPCTimeout)
+				_, err = tm.HandOverSlots(once, in)
+				cancel()
+				if core.KindOf(err) != core.Unavailable || ctx.Err() != nil {
+					break
+				}
+			}
+			return nil, err
+		}, func(_ *pb.HandOverSlotsResponse, err error) {
+			if err != nil {
+				m.log.Warn("slots were not handed over", keyTM, id, keyCause, err)
+				delete(h.holders, id)
+			}
+		})
+	}
+}
+
+// awaitRequests holds back an offer to a successor until it has requested slots: it would refuse them before.
+func (m *JobMaster) awaitRequests(ctx context.Context) error {
+	if m.cfg.resume == nil {
+		return nil
+	}
+	select {
+	case <-m.begun:
+	case <-m.closed:
+	case <-ctx.Done():
+		return rpc.ContextError(ctx, "offer slots", m.cfg.Job.ID.String())
+	}
+	return nil
+}
+
+// Prepare implements jobmasterapi.Switchable. A TaskManager that is lost meanwhile is left out.
+func (m *JobMaster) Prepare(ctx context.Context, next jobmasterapi.Switch) error {
+	if err := m.canResume(next.Job); err != nil {
+		return err
+	}
+	graphJSON, err := json.Marshal(next.Job)
+	if err != nil {
+		return core.E("write job graph", core.Invalid, next.Job.ID.String(), err)
+	}
+	in := &pb.PrepareWorkerRequest{
+		JobId: m.cfg.Job.ID.Bytes(), JobMasterToken: m.token.Bytes(), Id: next.ID, JobGraph: graphJSON,
+		BlobAddress: m.cfg.BlobAddress,
+	}
+	tms, err := rpc.Call(ctx, m.ep, func() (tms []*taskManager, _ error) {
+		m.handOver.next, in.DataSecret = next, m.secret
+		for _, id := range slices.Sorted(maps.Keys(m.tms)) {
+			tms = append(tms, m.tms[id])
+		}
+		return tms, nil
+	})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.RescaleTimeout)
+	defer cancel()
+	errs := make([]error, len(tms))
+	var wg sync.WaitGroup
+	for i, tm := range tms {
+		wg.Go(func() { errs[i] = m.prepareOn(ctx, tm, in) })
+	}
+	wg.Wait()
+	for i, err := range errs {
+		// A rescale does without: its program is known to work, but may be unable to run twice on one machine.
+		if err != nil && next.Upgrade {
+			return core.E("start the new worker on TaskManager", core.Conflict, string(tms[i].id), err)
+		}
+	}
+	return nil
+}
+
+// prepareOn returns when one TaskManager has a worker ready, or no longer serves the job.
+func (m *JobMaster) prepareOn(ctx context.Context, tm *taskManager, in *pb.PrepareWorkerRequest) error {
+	for {
+		once, cancel := context.WithTimeout(ctx, m.cfg.RPCTimeout)
+		out, err := tm.gateway.PrepareWorker(once, in)
+		cancel()
+		switch {
+		case err == nil && out.GetFailure() != nil:
+			return errors.New(out.GetFailure().GetMessage())
+		case err == nil, forgotten(err):
+			return nil
+		case ctx.Err() != nil:
+			return fmt.Errorf("it was not ready within %s (execution.rescale.timeout): %w", m.cfg.RescaleTimeout, err)
+		case core.KindOf(err) != core.Unavailable && core.KindOf(err) != core.Canceled:
+			return err
+		}
+		if gone, err := rpc.Call(ctx, m.ep, func() (bool, error) { return tm.gone, nil }); gone || err != nil {
+			return err
+		}
+		_ = retry.Sleep(ctx, preparePause) // the next call reports the end of the context
+	}
+}
+
+// Abandon implements jobmasterapi.Switchable. A worker that it misses idles until the next switch or the job's end.
+func (m *JobMaster) Abandon(id string) {
+	m.ep.Run(func() {
+		if m.handOver.next.ID != id {
+			return
+		}
+		in := &pb.PrepareWorkerRequest{JobId: m.cfg.Job.ID.Bytes(), JobMasterToken: m.token.Bytes(), Id: id}
+		for _, on := range slices.Sorted(maps.Keys(m.tms)) {
+			tm := m.tms[on]
+			m.post(tm, func(ctx context.Context) error {
+				_, err := tm.gateway.PrepareWorker(ctx, in)
+				return err
+			}, nil)
+		}
+	})
+}
