@@ -336,7 +336,12 @@ func (s *Server) savepointOperation(ctx context.Context, q *query) (any, error) 
 }
 
 func (s *Server) rescalingOperation(ctx context.Context, q *query) (any, error) {
-	return s.operationResult(ctx, q, "rescaling", func(o *pb.RequestCheckpointOperationResponse) rest.OperationResult {
+	return s.moveOperation(ctx, q, "rescaling")
+}
+
+// moveOperation serves rescales and upgrades.
+func (s *Server) moveOperation(ctx context.Context, q *query, what string) (any, error) {
+	return s.operationResult(ctx, q, what, func(o *pb.RequestCheckpointOperationResponse) rest.OperationResult {
 		if f := o.GetFailure(); f != nil {
 			return rest.OperationResult{Failure: failureCause(f)}
 		}

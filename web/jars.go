@@ -340,14 +340,16 @@ func (s *Server) compile(ctx context.Context, q *query) (*graph.JobGraph, jar, e
 	if g.Restore, err = s.restoreOf(&run, g.Restore); err != nil {
 		return nil, jar{}, err
 	}
-	maps.DeleteFunc(settings, func(k, _ string) bool {
-		return strings.HasPrefix(k, "execution.state-recovery.") || strings.HasPrefix(k, "execution.savepoint")
-	})
+	maps.DeleteFunc(settings, isRestoreSetting)
 	if inherited, ok := g.Program.Settings[keygroups.Setting]; ok {
 		settings[keygroups.Setting] = inherited
 	}
 	g.Program = graph.Program{Blob: j.key, Name: j.name, Args: run.Args, Settings: settings}
 	return g, j, s.checkGraph(g)
+}
+
+func isRestoreSetting(key, _ string) bool {
+	return strings.HasPrefix(key, "execution.state-recovery.") || strings.HasPrefix(key, "execution.savepoint")
 }
 
 func (s *Server) planJar(ctx context.Context, q *query) (any, error) {

@@ -76,6 +76,84 @@ paths:
                         sentence: {type: string}
                         since: {type: integer, format: int64}
         default: {$ref: "#/components/responses/Error"}
+  /jobs/{jobid}/upgrades:
+    parameters: [{$ref: "#/components/parameters/jobid"}]
+    post:
+      operationId: upgradeJob
+      summary: Switch the job to another program.
+      description: |
+        The body is that of POST /jobs. With ?jar= it is that of POST /jars/{jarid}/run, and the program inherits the
+        arguments, configuration, environment and side files of the job unless the body sets them.
+      parameters:
+      - {name: jar, in: query, description: ID of an uploaded program., schema: {type: string}}
+      - {$ref: "#/components/parameters/triggerId"}
+      - {$ref: "#/components/parameters/allowNonRestoredState"}
+      requestBody:
+        content:
+          application/json: {schema: {type: object}}
+          multipart/form-data: {schema: {type: object}}
+      responses:
+        "202": {$ref: "#/components/responses/Triggered"}
+        default: {$ref: "#/components/responses/Error"}
+  /jobs/{jobid}/rollback:
+    parameters: [{$ref: "#/components/parameters/jobid"}]
+    post:
+      operationId: rollBackJob
+      summary: Switch the job to its previous version, with its current state.
+      parameters:
+      - {$ref: "#/components/parameters/triggerId"}
+      - {$ref: "#/components/parameters/allowNonRestoredState"}
+      responses:
+        "202": {$ref: "#/components/responses/Triggered"}
+        default: {$ref: "#/components/responses/Error"}
+  /jobs/{jobid}/upgrades/{triggerid}:
+    parameters:
+    - {$ref: "#/components/parameters/jobid"}
+    - {name: triggerid, in: path, required: true, schema: {type: string, pattern: '^[0-9a-f]{32}$'}}
+    get:
+      operationId: upgradeStatus
+      summary: The outcome of an upgrade or rollback, in the form of /jobs/{jobid}/rescaling/{triggerid}.
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+  /jobs/{jobid}/versions:
+    parameters: [{$ref: "#/components/parameters/jobid"}]
+    get:
+      operationId: jobVersions
+      summary: The job's program, the one that a rollback returns to, and the one that it is being upgraded to.
+      responses:
+        "200":
+          description: Versions that do not exist are absent.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [current]
+                additionalProperties: false
+                properties:
+                  current: {$ref: "#/components/schemas/JobVersion"}
+                  previous: {$ref: "#/components/schemas/JobVersion"}
+                  pending: {$ref: "#/components/schemas/JobVersion"}
+        default: {$ref: "#/components/responses/Error"}
+  /jobs/{jobid}/program:
+    parameters: [{$ref: "#/components/parameters/jobid"}]
+    get:
+      operationId: jobProgram
+      summary: What an upgrade inherits from a running job. It needs the role submitter.
+      responses:
+        "200":
+          description: Secret configuration keys and the values of environment variables are left out.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [programArgsList, flinkConfiguration, environmentNames]
+                additionalProperties: false
+                properties:
+                  programArgsList: {type: array, items: {type: string}}
+                  flinkConfiguration: {type: object, additionalProperties: {type: string}}
+                  environmentNames: {type: array, items: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
   /jobs/{jobid}/operators:
     parameters: [{$ref: "#/components/parameters/jobid"}]
     get:
@@ -429,6 +507,8 @@ paths:
 components:
   parameters:
     jobid: {name: jobid, in: path, required: true, schema: {type: string, pattern: '^[0-9a-f]{32}$'}}
+    triggerId: {name: triggerId, in: query, description: Makes the request idempotent., schema: {type: string, pattern: '^[0-9a-f]{32}$'}}
+    allowNonRestoredState: {name: allowNonRestoredState, in: query, description: Drop state that the program does not have., schema: {type: boolean}}
   requestBodies:
     Member:
       content:
@@ -440,6 +520,9 @@ components:
               address: {type: string, description: "host:port of its registry."}
   responses:
     Done: {description: Done., content: {application/json: {schema: {type: object}}}}
+    Triggered:
+      description: The operation has begun.
+      content: {application/json: {schema: {type: object, required: [request-id], properties: {request-id: {type: string}}}}}
     Error:
       description: What is wrong, and what would be right.
       content:
@@ -450,6 +533,15 @@ components:
             additionalProperties: false
             properties: {errors: {type: array, minItems: 1, items: {type: string}}}
   schemas:
+    JobVersion:
+      type: object
+      required: [number, program, sha256, since]
+      additionalProperties: false
+      properties:
+        number: {type: integer, description: 1 is the submitted program.}
+        program: {type: string}
+        sha256: {type: string}
+        since: {type: integer, format: int64}
     Worker:
       type: object
       required: [job, job-name, slots, usage, tasks]

@@ -57,7 +57,7 @@ func (s *Server) rescale(ctx context.Context, q *query) (any, error) {
 	return accepted, nil
 }
 
-// rescalable returns the job that the path names, if its parallelism can be changed now.
+// rescalable returns the job that the path names, if it can be switched to another graph now.
 func (s *Server) rescalable(ctx context.Context, q *query) (*scheduler.ArchivedJob, error) {
 	j, err := s.come(ctx, q)
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *Server) rescalable(ctx context.Context, q *query) (*scheduler.ArchivedJ
 	case j.Graph == nil:
 		return nil, status(http.StatusConflict, "Job %s is still starting.", j.ID)
 	case j.Graph.Program.Blob.IsZero():
-		return nil, status(http.StatusConflict, "Job %s runs in embedded mode: submit it to a cluster to rescale it.", j.ID)
+		return nil, status(http.StatusConflict, "Job %s runs in embedded mode: submit it to a cluster to rescale or upgrade it.", j.ID)
 	}
 	return j, nil
 }
@@ -138,7 +138,11 @@ func (s *Server) changeRequirements(ctx context.Context, q *query) (any, error) 
 
 // planner runs the stored program of a job for its graph.
 func (s *Server) planner(ctx context.Context, p graph.Program) rescale.Planner {
-	open := func(context.Context) (*os.File, func(), error) { return s.executableBlob(p.Blob) }
+	return s.plannerOf(ctx, p, func(context.Context) (*os.File, func(), error) { return s.executableBlob(p.Blob) })
+}
+
+// plannerOf runs a binary with the arguments, environment and side files of p.
+func (s *Server) plannerOf(ctx context.Context, p graph.Program, open func(context.Context) (*os.File, func(), error)) rescale.Planner {
 	return func(settings map[string]string) (*graph.JobGraph, error) {
 		dir, err := os.MkdirTemp(s.tmp, "")
 		if err != nil {

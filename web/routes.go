@@ -61,6 +61,11 @@ func (s *Server) routes() []route {
 		{patch, job + "/clientHeartbeat", s.clientHeartbeat, Submitter},
 		{patch, job + "/rescaling", s.rescale, Submitter},
 		{get, job + "/rescaling/:triggerid", s.rescalingOperation, Viewer},
+		{post, job + "/upgrades", s.upgrade, Submitter},
+		{post, job + "/rollback", s.rollback, Submitter},
+		{get, job + "/upgrades/:triggerid", s.upgradeOperation, Viewer},
+		{get, job + "/versions", s.versions, Viewer},
+		{get, job + "/program", s.jobProgram, Submitter}, // who can upgrade a job can read its arguments anyway
 		{get, job + "/resource-requirements", s.requirements, Viewer},
 		{put, job + "/resource-requirements", s.changeRequirements, Submitter},
 		{get, job + "/jobmanager/config", s.jobManagerConfigOfJob, Viewer},

@@ -184,9 +184,21 @@ func label(name string) string {
 	return name
 }
 
-// submit is POST /jobs: the part "request" names the files, one of them our JobGraph, another the program unless the
-// blob store has it. Everything is checked before anything is stored.
+// submit is POST /jobs.
 func (s *Server) submit(ctx context.Context, q *query) (any, error) {
+	g, err := s.receiveJob(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.submitGraph(ctx, q, g); err != nil {
+		return nil, err
+	}
+	return answer{http.StatusAccepted, rest.Submitted{JobURL: "/jobs/" + g.ID.String()}}, nil
+}
+
+// receiveJob reads a multipart body whose part "request" names the files: our JobGraph, and the program unless the
+// blob store has it. Everything is checked before the program is stored.
+func (s *Server) receiveJob(ctx context.Context, q *query) (*graph.JobGraph, error) {
 	u, err := s.receive(ctx, q)
 	if err != nil {
 		return nil, err
@@ -215,10 +227,7 @@ func (s *Server) submit(ctx context.Context, q *query) (any, error) {
 	} else if !s.has(ctx, g.Program.Blob) {
 		return nil, status(http.StatusNotFound, "the JobManager has no program %s: send it with the job graph", g.Program.Blob)
 	}
-	if err := s.submitGraph(ctx, q, g); err != nil {
-		return nil, err
-	}
-	return answer{http.StatusAccepted, rest.Submitted{JobURL: "/jobs/" + g.ID.String()}}, nil
+	return g, nil
 }
 
 // has tells whether a program is here, or can be had from another JobManager: an earlier leader may have told the client that it is.

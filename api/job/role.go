@@ -134,6 +134,8 @@ func (r *role) execute(ctx context.Context, sg *graph.StreamGraph) (*Result, err
 	}
 	switch r.name {
 	case "plan":
+		fingerprint(sg, c.Job)
+		c.Job.Program.Files = sideFiles.all() // an upgrade ships them
 		os.Exit(writePlan(c.Job))
 	case "submit":
 		fingerprint(sg, c.Job)

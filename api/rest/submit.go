@@ -64,7 +64,12 @@ func (c *Client) HasBlob(ctx context.Context, key core.BlobKey) (bool, error) {
 // not have it yet. It sets job.Program.Blob, and Name if there is none. Submitting the same job again, by its id, is
 // the same submission, so that a repeated request does no harm.
 func (c *Client) Submit(ctx context.Context, job *graph.JobGraph, program string) error {
-	fail := func(err error) error { return core.E("submit job", core.Invalid, job.ID.String(), err) }
+	return c.sendJob(ctx, request{op: "submit job", id: job.ID.String(), method: http.MethodPost, path: "/jobs"}, job, program)
+}
+
+// sendJob makes a request whose body is a job graph and, unless the JobManager has it, its binary.
+func (c *Client) sendJob(ctx context.Context, r request, job *graph.JobGraph, program string) error {
+	fail := func(err error) error { return core.E(r.op, core.Invalid, r.id, err) }
 	key, _, err := HashFile(program)
 	if err != nil {
 		return fail(err)
@@ -91,8 +96,8 @@ func (c *Client) Submit(ctx context.Context, job *graph.JobGraph, program string
 		{field: fmt.Sprintf(partFile, 0), name: graphFile, kind: "application/json", text: g},
 	}
 	submit := func(parts []part) error {
-		body, kind := multipartBody(parts)
-		_, err := call[Submitted](ctx, c, request{op: "submit job", id: job.ID.String(), method: http.MethodPost, path: "/jobs", body: body, kind: kind})
+		r.body, r.kind = multipartBody(parts)
+		_, err := call[struct{}](ctx, c, r)
 		return err
 	}
 	if has {

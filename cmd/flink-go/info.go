@@ -74,6 +74,11 @@ func (a *app) plan(ctx context.Context, f runFlags, args []string) (*graph.JobGr
 	if err != nil {
 		return nil, err
 	}
+	return a.planOf(ctx, binary, args, environ)
+}
+
+// planOf runs a binary for its JobGraph. args begin with the program as the user has named it.
+func (a *app) planOf(ctx context.Context, binary string, args, environ []string) (*graph.JobGraph, error) {
 	raw, err := runPlan(ctx, binary, args[1:], append(environ, "FLINKGO_ROLE=plan"), a.err)
 	if err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 
+	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/runtime/cluster"
 )
@@ -16,8 +17,23 @@ func (a *app) runRemote(ctx context.Context, c *conf.Config, p *program, ch chil
 		return err
 	}
 	defer client.Close()
+	var upload string
+	if ch.path, upload, err = a.buildFor(ctx, c, client, p, ch.environ); err != nil {
+		return err
+	}
+	if upload != ch.path {
+		ch.environ = append(ch.environ, "FLINKGO_BINARY="+upload)
+	}
+	ch.submitTo(address, detached)
+	return ch.run()
+}
+
+// buildFor returns the binary that runs here and the one for the cluster, which are the same on one platform.
+func (a *app) buildFor(
+	ctx context.Context, c *conf.Config, client *rest.Client, p *program, environ []string,
+) (here, there string, err error) {
 	local, remote := thisMachine, thisMachine
-	if l, err := cluster.FindLocal(c); p.binary == "" && (err != nil || l.REST() != address) {
+	if l, err := cluster.FindLocal(c); p.binary == "" && (err != nil || l.REST() != a.address(c)) {
 		remote.static = true
 		// A cluster that does not answer is reported by the submission, which retries for longer.
 		if name, err := client.Platform(ctx); err == nil && name != "" {
@@ -25,19 +41,12 @@ func (a *app) runRemote(ctx context.Context, c *conf.Config, p *program, ch chil
 		}
 		local.static = remote.name == local.name // one build serves both
 	}
-	if ch.path, err = p.build(ctx, local, a.err); err != nil {
-		return err
+	if here, err = p.build(ctx, local, a.err); err != nil {
+		return "", "", err
 	}
-	if err := checkEnv(ctx, ch.path, ch.environ, c, client); err != nil {
-		return err
+	if err := checkEnv(ctx, here, environ, c, client); err != nil || remote.name == local.name {
+		return here, here, err
 	}
-	if remote.name != local.name {
-		upload, err := p.build(ctx, remote, a.err)
-		if err != nil {
-			return err
-		}
-		ch.environ = append(ch.environ, "FLINKGO_BINARY="+upload)
-	}
-	ch.submitTo(address, detached)
-	return ch.run()
+	there, err = p.build(ctx, remote, a.err)
+	return here, there, err
 }

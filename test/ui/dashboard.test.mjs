@@ -565,6 +565,22 @@ test("submit: upload, plan, run, savepoint, stop", async () => {
   }, { expected: ["400"] });
 });
 
+test("versions: upgrade and roll back", async () => {
+  const job = await cluster.submit("-rate", "100");
+  await cluster.inState(job, "RUNNING");
+  await visit("versions", path(job, "versions"), async (page) => {
+    await page.getByLabel("New binary").setInputFiles(join(process.env.BIN, "program"));
+    await page.getByRole("button", { name: "Upgrade", exact: true }).click();
+    await page.getByText("The job was upgraded.").waitFor();
+    await page.getByRole("button", { name: "Roll back to version 1" }).click();
+    await page.getByRole("button", { name: /Really roll back/ }).click();
+    await page.getByText("The job was rolled back.").waitFor();
+    await page.getByRole("button", { name: "Roll back to version 2" }).waitFor();
+    assert.equal((await cluster.get(`/jobs/${job}/versions`)).current.number, 1);
+  });
+  await cluster.cli("cancel", "-m", cluster.url, job);
+});
+
 test("cancel asks twice", async () => {
   const job = await cluster.submit("-rate", "10");
   await cluster.inState(job, "RUNNING");

@@ -8,6 +8,7 @@ import { ended } from "./jobs";
 import { JobLogs } from "./logs";
 import { Ask, Health, LoadBar, LoadLegend, Problem, Settings, State, Tasks, useSort } from "./parts";
 import { Timeline } from "./timeline";
+import { VersionsView } from "./versions";
 import { EdgeDrawer, VertexDrawer } from "./vertex";
 
 const tabs = [
@@ -18,6 +19,7 @@ const tabs = [
   ["checkpoints", "Checkpoints"],
   ["accumulators", "Accumulators"],
   ["configuration", "Configuration"],
+  ["versions", "Versions"],
 ] as const;
 
 export function JobPage({ id, tab, item, pane }: { id: string; tab: string; item?: string; pane: string }) {
@@ -81,6 +83,7 @@ export function JobPage({ id, tab, item, pane }: { id: string; tab: string; item
       {tab === "checkpoints" && <CheckpointsView job={j} chosen={item} pane={pane} />}
       {tab === "accumulators" && <Accumulators id={id} />}
       {tab === "configuration" && <Configuration id={id} />}
+      {tab === "versions" && <VersionsView id={id} running={!ended(j.state)} />}
     </>
   );
 }

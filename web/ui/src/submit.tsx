@@ -11,6 +11,13 @@ interface Program {
   uploaded: number;
 }
 
+// uploadProgram returns the ID of the stored binary.
+export async function uploadProgram(f: File): Promise<string> {
+  const form = new FormData();
+  form.append("jarfile", f, f.name);
+  return (await send<{ filename: string }>("POST", "/jars/upload", form)).filename.split("/").pop()!;
+}
+
 export function SubmitPage() {
   const seen = usePoll<{ files: Program[] }>("/jars", 3000);
   const file = useRef<HTMLInputElement>(null);
@@ -23,12 +30,10 @@ export function SubmitPage() {
       fail(new Error("Choose a program first: a binary that `go build` made for this platform."));
       return;
     }
-    const form = new FormData();
-    form.append("jarfile", f, f.name);
     setBusy(true);
     fail(undefined);
-    send<{ filename: string }>("POST", "/jars/upload", form)
-      .then((r) => choose(r.filename.split("/").pop()), fail)
+    uploadProgram(f)
+      .then(choose, fail)
       .finally(() => setBusy(false));
   };
   return (

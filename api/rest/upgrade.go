@@ -1,0 +1,77 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+)
+
+// JobVersions is the answer to GET /jobs/:jobid/versions.
+type JobVersions struct {
+	Current  JobVersion  `json:"current"`
+	Previous *JobVersion `json:"previous,omitempty"` // what a rollback returns to
+	Pending  *JobVersion `json:"pending,omitempty"`  // an upgrade to it is in progress
+}
+
+// JobVersion is one program of a job. Number 1 is the submitted one.
+type JobVersion struct {
+	Number  int          `json:"number"`
+	Program string       `json:"program"` // file name
+	Blob    core.BlobKey `json:"sha256"`
+	Since   int64        `json:"since"` // ms since 1970
+}
+
+// JobProgram is the answer to GET /jobs/:jobid/program: what an upgrade inherits, except for secrets.
+type JobProgram struct {
+	Args     []string          `json:"programArgsList"`
+	Settings map[string]string `json:"flinkConfiguration"`
+	Env      []string          `json:"environmentNames"`
+}
+
+// UpgradeOptions adjust an upgrade or a rollback.
+type UpgradeOptions struct {
+	TriggerID        string // "": a new one
+	AllowNonRestored bool   // drop state that the program does not have
+}
+
+// request returns a request that may be repeated, and its trigger ID.
+func (o UpgradeOptions) request(op string, job core.JobID, path string) (request, string) {
+	if o.TriggerID == "" {
+		o.TriggerID = NewTriggerID()
+	}
+	q := url.Values{"triggerId": {o.TriggerID}, "allowNonRestoredState": {strconv.FormatBool(o.AllowNonRestored)}}
+	return request{op: op, id: job.String(), method: http.MethodPost, path: jobPath(job, path), query: q}, o.TriggerID
+}
+
+// TriggerUpgrade switches the job with the ID of next to that graph and to the binary at program, which is sent as by
+// Submit. It returns the ID of the operation, of which Upgrade tells.
+func (c *Client) TriggerUpgrade(ctx context.Context, next *graph.JobGraph, program string, o UpgradeOptions) (string, error) {
+	r, trigger := o.request("upgrade job", next.ID, "/upgrades")
+	return trigger, c.sendJob(ctx, r, next, program)
+}
+
+// TriggerRollback switches a job to its previous version. It returns the ID of the operation, of which Upgrade tells.
+func (c *Client) TriggerRollback(ctx context.Context, job core.JobID, o UpgradeOptions) (string, error) {
+	r, trigger := o.request("roll back job", job, "/rollback")
+	_, err := call[Triggered](ctx, c, r)
+	return trigger, err
+}
+
+// Upgrade tells the outcome of an upgrade or a rollback.
+func (c *Client) Upgrade(ctx context.Context, job core.JobID, trigger string) (Operation, error) {
+	return get[Operation](ctx, c, "get upgrade", trigger, jobPath(job, "/upgrades/", url.PathEscape(trigger)), nil)
+}
+
+// Versions returns the versions of a job.
+func (c *Client) Versions(ctx context.Context, job core.JobID) (JobVersions, error) {
+	return get[JobVersions](ctx, c, "get versions of job", job.String(), jobPath(job, "/versions"), nil)
+}
+
+// Program returns how the program of a running job was started.
+func (c *Client) Program(ctx context.Context, job core.JobID) (JobProgram, error) {
+	return get[JobProgram](ctx, c, "get program of job", job.String(), jobPath(job, "/program"), nil)
+}

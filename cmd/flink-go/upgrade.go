@@ -1,0 +1,224 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+)
+
+// switchFlags are the flags that upgrade and rollback share.
+type switchFlags struct {
+	rest.UpgradeOptions
+	detached bool
+}
+
+func (f *switchFlags) add(a *app, c *cobra.Command) {
+	c.Flags().BoolVarP(&f.AllowNonRestored, "allowNonRestoredState", "n", false,
+		"drop state that the program does not have")
+	c.Flags().BoolVarP(&f.detached, "detached", "d", false, "do not wait")
+	a.tells(c)
+}
+
+func newUpgrade(a *app) *cobra.Command {
+	var (
+		f       runFlags
+		how     switchFlags
+		program []string // with its arguments
+	)
+	c := &cobra.Command{
+		Use:     "upgrade [options] <job> <program> [program arguments]",
+		Short:   "Switch a running job to a new program",
+		Example: "  flink-go upgrade orders ./new",
+		Long: `Checks the state, starts the new workers and switches at a checkpoint. If the new version fails before its first
+checkpoint, the old one resumes. The job's program arguments, -p, -D and --env apply unless you give new ones.`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			if err := c.Flags().Parse(args[1:]); err != nil { // options may also follow the job
+				return flagError(c, err)
+			}
+			program = c.Flags().Args()
+			return nil
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) > 0 && len(program) == 0 {
+				return usage("Specify the job and then the new program: a package folder, a .go file or a binary.")
+			}
+			id, err := a.jobID(c.Context(), args[:min(len(args), 1)], "upgrade a job")
+			if err != nil {
+				return err
+			}
+			return a.upgrade(c.Context(), id, program, f, how)
+		},
+	}
+	c.Flags().SetInterspersed(false)
+	f.addShaping(c)
+	how.add(a, c)
+	return c
+}
+
+func newRollback(a *app) *cobra.Command {
+	var how switchFlags
+	c := &cobra.Command{
+		Use:     "rollback <job>",
+		Short:   "Switch a job back to the program that it ran before its last upgrade",
+		Example: "  flink-go rollback orders",
+		Long:    "The job keeps its current state. A second rollback undoes the first.",
+		RunE: func(c *cobra.Command, args []string) error {
+			ctx := c.Context()
+			id, err := a.jobID(ctx, args, "roll back a job")
+			if err != nil {
+				return err
+			}
+			client, err := a.client()
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			a.say("Rolling back job %s.", id)
+			trigger, err := client.TriggerRollback(ctx, id, how.UpgradeOptions)
+			if err != nil {
+				return withoutEcho(err)
+			}
+			return a.awaitSwitch(ctx, client, "roll back job", id, trigger, how.detached)
+		},
+	}
+	how.add(a, c)
+	return c
+}
+
+func (a *app) upgrade(ctx context.Context, id core.JobID, args []string, f runFlags, how switchFlags) error {
+	settings, err := a.settings(f)
+	if err != nil {
+		return err
+	}
+	c, err := a.config(settings...)
+	if err != nil {
+		return err
+	}
+	p, err := findProgram(args[0], f.pick)
+	if err != nil {
+		return err
+	}
+	defer p.cleanup()
+	client, err := a.connect(c, a.address(c))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	old, err := client.Program(ctx, id)
+	if err != nil {
+		return err
+	}
+	if len(args) == 1 {
+		args = slices.Concat(args, old.Args)
+	} else if args[1] == "--" { // alone, it removes the job's arguments
+		args = slices.Delete(args, 1, 2)
+	}
+	environ, err := a.upgradeEnviron(old, settings, f.env)
+	if err != nil {
+		return err
+	}
+	next, binary, err := a.planUpgrade(ctx, c, client, &p, args, environ)
+	if err != nil {
+		return err
+	}
+	next.ID = id
+	a.say("Upgrading job %s.", id)
+	trigger, err := client.TriggerUpgrade(ctx, next, binary, how.UpgradeOptions)
+	if err != nil {
+		return withoutEcho(err)
+	}
+	return a.awaitSwitch(ctx, client, "upgrade job", id, trigger, how.detached)
+}
+
+// upgradeEnviron is the environment of the new program: the settings and forwarded variables of the job, overridden by
+// the flags. The cluster does not reveal values of variables, so they come from this process.
+func (a *app) upgradeEnviron(old rest.JobProgram, settings, forward []string) ([]string, error) {
+	var inherited []string
+	for _, key := range slices.Sorted(maps.Keys(old.Settings)) {
+		inherited = append(inherited, key+"="+old.Settings[key])
+	}
+	for _, name := range old.Env {
+		given := slices.ContainsFunc(forward, func(flag string) bool { return strings.HasPrefix(flag+"=", name+"=") })
+		if given {
+			continue
+		}
+		if _, set := lookupEnv(a.environ, name); !set {
+			return nil, usage("The job was started with --env %s, which is not set here: set it, or give --env %[1]s=value.", printable(name))
+		}
+		forward = append(forward, name)
+	}
+	return a.programEnviron(append(inherited, settings...), forward)
+}
+
+// planUpgrade returns the graph of a program as a submission would have it, and the binary for the cluster.
+func (a *app) planUpgrade(
+	ctx context.Context, c *conf.Config, client *rest.Client, p *program, args, environ []string,
+) (*graph.JobGraph, string, error) {
+	here, there, err := a.buildFor(ctx, c, client, p, environ)
+	if err != nil {
+		return nil, "", err
+	}
+	g, err := a.planOf(ctx, here, args, environ)
+	if err != nil {
+		return nil, "", err
+	}
+	for _, w := range g.Warnings {
+		_, _ = fmt.Fprintln(a.err, "warning:", w)
+	}
+	g.Program.Args, g.Program.Env = args[1:], map[string][]byte{}
+	names, _ := lookupEnv(environ, envForward)
+	for name := range strings.SplitSeq(names, ",") {
+		if value, set := lookupEnv(environ, name); set {
+			g.Program.Env[name] = []byte(value)
+		}
+	}
+	g.Program.Dir, _ = os.Getwd() // without it relative paths do not work here either
+	return g, there, nil
+}
+
+// awaitSwitch waits until the other version of a job has completed its first checkpoint.
+func (a *app) awaitSwitch(ctx context.Context, client *rest.Client, op string, id core.JobID, trigger string, detached bool) error {
+	if detached {
+		a.say("Triggered with triggerId %s.", trigger)
+		return a.outcome(outcome{Job: id, Trigger: trigger})
+	}
+	_, err := client.Await(ctx, op, id.String(), func(ctx context.Context) (rest.Operation, error) {
+		return client.Upgrade(ctx, id, trigger)
+	})
+	if err != nil {
+		return withoutEcho(err)
+	}
+	versions, err := client.Versions(ctx, id)
+	if err != nil {
+		a.say("Job %s has switched.", id) // a per-job cluster may have ended with it
+		return a.outcome(outcome{Job: id})
+	}
+	v := versions.Current
+	a.say("Job %s runs version %d (%s, SHA-256 %.12s).", id, v.Number, printable(v.Program), v.Blob)
+	return a.outcome(struct {
+		outcome
+		Version int `json:"version"`
+	}{outcome{Job: id}, v.Number})
+}
+
+// withoutEcho drops the client's prefix from an error if the server's text begins with the same.
+func withoutEcho(err error) error {
+	if e, ok := errors.AsType[*core.Error](err); ok && e.Err != nil && strings.HasPrefix(e.Err.Error(), e.Op+" "+e.ID) {
+		return e.Err
+	}
+	return err
+}

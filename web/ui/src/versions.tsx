@@ -1,0 +1,105 @@
+// The programs of a job, and upgrading or rolling it back.
+import { useRef, useState } from "preact/hooks";
+import { operate, usePoll, type Features } from "./api";
+import { time } from "./format";
+import { Ask, Problem } from "./parts";
+import { uploadProgram } from "./submit";
+
+interface Version {
+  number: number;
+  program: string;
+  sha256: string;
+  since: number;
+}
+
+interface Versions {
+  current: Version;
+  previous?: Version;
+  pending?: Version;
+}
+
+export function VersionsView({ id, running }: { id: string; running: boolean }) {
+  const seen = usePoll<Versions>(`/jobs/${id}/versions`);
+  const v = seen.value;
+  const rows = [["In progress", v?.pending], ["Current", v?.current], ["Previous", v?.previous]] as const;
+  return (
+    <>
+      <Problem of={seen.error} />
+      <div class="scroll">
+        <table>
+          <thead>
+            <tr><th>Version</th><th>Status</th><th>Binary</th><th>SHA-256</th><th>Deployed</th></tr>
+          </thead>
+          <tbody>
+            {rows.map(([status, r]) => r && (
+              <tr key={status}>
+                <td>{r.number}</td>
+                <td>{status}</td>
+                <td class="wrap">{r.program}</td>
+                <td><code title={r.sha256}>{r.sha256.slice(0, 12)}</code></td>
+                <td>{time(r.since)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      {running && v && <Upgrade id={id} versions={v} />}
+    </>
+  );
+}
+
+function Upgrade({ id, versions }: { id: string; versions: Versions }) {
+  const may = usePoll<Features>("/config", 60000).value?.features;
+  const file = useRef<HTMLInputElement>(null);
+  const [args, setArgs] = useState("");
+  const [lenient, setLenient] = useState(false);
+  const [busy, setBusy] = useState(false);
+  const [done, setDone] = useState<string>();
+  const [error, fail] = useState<Error>();
+  const trigger = (path: string, body: unknown, jar = "") =>
+    operate(`/jobs/${id}/${path}?allowNonRestoredState=${lenient}${jar && "&jar=" + encodeURIComponent(jar)}`, body, (t) => `/jobs/${id}/upgrades/${t}`);
+  const run = (success: string, f: () => Promise<unknown>) => {
+    setBusy(true);
+    setDone(undefined);
+    fail(undefined);
+    f().then(() => setDone(success), fail).finally(() => setBusy(false));
+  };
+  const upgrade = async () => {
+    const f = file.current?.files?.[0];
+    if (!f) {
+      throw new Error("Choose the new binary first.");
+    }
+    await trigger("upgrades", { programArgs: args }, await uploadProgram(f));
+  };
+  const uploads = may?.["web-submit"] !== false;
+  const idle = !busy && !versions.pending;
+  return (
+    <section class="card">
+      <h2>Upgrade</h2>
+      <p class="soft">The job switches at a checkpoint and keeps its state. If the new version fails before its first checkpoint, the current one resumes.</p>
+      {uploads && (
+        <>
+          <label>
+            New binary
+            <input type="file" ref={file} />
+          </label>
+          <label>
+            Program arguments
+            <input value={args} size={40} placeholder="unchanged" onInput={(e) => setArgs(e.currentTarget.value)} />
+          </label>
+        </>
+      )}
+      <label>
+        Allow non-restored state
+        <input type="checkbox" checked={lenient} onChange={(e) => setLenient(e.currentTarget.checked)} />
+      </label>
+      <div class="row">
+        {uploads && <button class="main" disabled={!idle} onClick={() => run("The job was upgraded.", upgrade)}>Upgrade</button>}
+        {idle && versions.previous && <Ask onYes={() => run("The job was rolled back.", () => trigger("rollback", undefined))}>{`Roll back to version ${versions.previous.number}`}</Ask>}
+        {!idle && <span class="soft" role="status">Switching versions …</span>}
+      </div>
+      {done && <div class="notice good" role="status">{done}</div>}
+      <Problem of={error} />
+    </section>
+  );
+}

@@ -1,0 +1,181 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/graph"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/scheduler"
+)
+
+// upgrade is POST /jobs/:jobid/upgrades. The client has planned the new version and sends it like a submission, or
+// names an uploaded program, which is planned here.
+func (s *Server) upgrade(ctx context.Context, q *query) (any, error) {
+	return s.switchVersion(ctx, q, func(old *graph.JobGraph, in *pb.UpgradeJobRequest) (err error) {
+		var g *graph.JobGraph
+		if id := q.values.Get("jar"); id != "" {
+			g, err = s.planUpgrade(ctx, q, id, old.Program, in)
+		} else if g, err = s.receiveJob(ctx, q); err == nil {
+			inheritSecrets(&g.Program, old.Program.Settings)
+		}
+		if err != nil {
+			return err
+		}
+		g.ID = old.ID
+		in.JobGraph, err = json.Marshal(g)
+		return err
+	})
+}
+
+// rollback is POST /jobs/:jobid/rollback. The Dispatcher has the graph.
+func (s *Server) rollback(ctx context.Context, q *query) (any, error) {
+	return s.switchVersion(ctx, q, func(*graph.JobGraph, *pb.UpgradeJobRequest) error { return nil })
+}
+
+// switchVersion begins an upgrade, whose request complete fills in. A repeated request is answered like the first.
+func (s *Server) switchVersion(
+	ctx context.Context, q *query, complete func(old *graph.JobGraph, in *pb.UpgradeJobRequest) error,
+) (any, error) {
+	id, err := q.job()
+	if err != nil {
+		return nil, err
+	}
+	in := &pb.UpgradeJobRequest{JobId: id.Bytes()}
+	if in.TriggerId, err = triggerID(q.values.Get("triggerId")); err != nil {
+		return nil, err
+	}
+	text := cmp.Or(q.values.Get("allowNonRestoredState"), "false")
+	if in.AllowNonRestored, err = strconv.ParseBool(text); err != nil {
+		return nil, invalid("Cannot resolve query parameter (allowNonRestoredState) from value %q: expected true or false", show(text))
+	}
+	accepted := answer{http.StatusAccepted, rest.Triggered{ID: in.GetTriggerId()}}
+	if s.begun(ctx, id, in.GetTriggerId()) {
+		return accepted, nil
+	}
+	j, err := s.rescalable(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	if err := complete(j.Graph, in); err != nil {
+		return nil, err
+	}
+	if _, err := s.cfg.Dispatcher.UpgradeJob(ctx, in); err != nil {
+		return nil, err
+	}
+	s.log.Info("job upgrade requested by REST", "job", id, "rollback", len(in.GetJobGraph()) == 0,
+		"trigger", in.GetTriggerId(), "from", show(q.req.RemoteAddr))
+	return accepted, nil
+}
+
+// inheritSecrets adds the settings that jobProgram has withheld from the client.
+func inheritSecrets(p *graph.Program, old map[string]string) {
+	for key, value := range old {
+		if _, set := p.Settings[key]; !set && withheld(key, value) {
+			if p.Settings == nil {
+				p.Settings = map[string]string{}
+			}
+			p.Settings[key] = value
+		}
+	}
+}
+
+// withheld tells whether a setting may be secret: by its key, as a URL with a user, or as key=value pairs.
+func withheld(key, value string) bool {
+	return conf.IsSecret(key) || strings.Contains(value, "@") || strings.Contains(value, "=") && conf.IsSecret(value)
+}
+
+// planUpgrade runs an uploaded program like the job's current one, except for what the request sets.
+func (s *Server) planUpgrade(
+	ctx context.Context, q *query, id string, p graph.Program, in *pb.UpgradeJobRequest,
+) (*graph.JobGraph, error) {
+	if err := s.submitOff(q); err != nil {
+		return nil, err
+	}
+	run, err := s.jarRun(q)
+	if err != nil {
+		return nil, err
+	}
+	if run.SavepointPath != "" {
+		return nil, invalid("savepointPath: an upgrade resumes from the job's own state")
+	}
+	if run.AllowNonRestored != nil {
+		in.AllowNonRestored = *run.AllowNonRestored
+	}
+	j := jar{id: id}
+	if j.key, j.name, err = parseJarID(id); err != nil {
+		return nil, invalid("%v", err)
+	}
+	settings := map[string]string{}
+	maps.Copy(settings, p.Settings)
+	maps.Copy(settings, run.Settings)
+	maps.DeleteFunc(settings, isRestoreSetting)
+	if run.Parallelism > 0 {
+		settings[conf.ParallelismDefault.Key] = strconv.Itoa(int(run.Parallelism))
+	}
+	p.Blob, p.Name, p.Settings, p.Captures = j.key, j.name, settings, nil
+	if run.Args != nil {
+		p.Args = run.Args
+	}
+	open := func(ctx context.Context) (*os.File, func(), error) { return s.jars.open(ctx, j) }
+	g, err := s.plannerOf(ctx, p, open)(settings)
+	if err != nil {
+		return nil, err
+	}
+	g.Program = p
+	if err := s.checkGraph(g); err != nil {
+		return nil, err
+	}
+	return g, s.storeJar(ctx, j)
+}
+
+func (s *Server) upgradeOperation(ctx context.Context, q *query) (any, error) {
+	return s.moveOperation(ctx, q, "upgrade")
+}
+
+func (s *Server) versions(ctx context.Context, q *query) (any, error) {
+	j, err := s.archived(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	if v := j.Versions; v != nil {
+		return rest.JobVersions{
+			Current: rest.JobVersion(v.Current), Previous: versionView(v.Previous), Pending: versionView(v.Pending),
+		}, nil
+	}
+	first := rest.JobVersion{Number: 1, Since: j.Start}
+	if j.Graph != nil {
+		first.Program, first.Blob = j.Graph.Program.Name, j.Graph.Program.Blob
+	}
+	return rest.JobVersions{Current: first}, nil
+}
+
+func versionView(v *scheduler.JobVersion) *rest.JobVersion { return (*rest.JobVersion)(v) }
+
+// jobProgram tells a client how to plan the next version of a job.
+func (s *Server) jobProgram(ctx context.Context, q *query) (any, error) {
+	j, err := s.rescalable(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	p := &j.Graph.Program
+	out := rest.JobProgram{
+		Args: append([]string{}, p.Args...), Settings: map[string]string{},
+		Env: append([]string{}, slices.Sorted(maps.Keys(p.Env))...),
+	}
+	for key, value := range p.Settings {
+		if !withheld(key, value) && !isRestoreSetting(key, value) {
+			out.Settings[key] = value
+		}
+	}
+	return out, nil
+}
