@@ -10,6 +10,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/scheduler"
 )
 
 // Client is what the user of a simulated cluster does. Each call is made again until there is an answer: those that lose
@@ -50,7 +51,7 @@ func ask[T any](ctx context.Context, call func(ctx context.Context) (T, error)) 
 
 // Submit hands a job in.
 func (c *Client) Submit(ctx context.Context, job *graph.Compiled) error {
-	c.cluster.programs.Store(programKey{job.Job.ID, job.Job.Hash}, job)
+	c.cluster.programs.Store(keyOf(job.Job), job)
 	b, err := json.Marshal(job.Job)
 	if err != nil {
 		return err
@@ -99,7 +100,7 @@ func (c *Client) Checkpoint(ctx context.Context, in *pb.TriggerCheckpointRequest
 
 // Rescale asks for another graph of a job and waits until that runs, or the job goes on as it was.
 func (c *Client) Rescale(ctx context.Context, job *graph.Compiled, trigger string) (*pb.RequestCheckpointOperationResponse, error) {
-	c.cluster.programs.Store(programKey{job.Job.ID, job.Job.Hash}, job)
+	c.cluster.programs.Store(keyOf(job.Job), job)
 	b, err := json.Marshal(job.Job)
 	if err != nil {
 		return nil, err
@@ -123,6 +124,40 @@ func (c *Client) Rescale(ctx context.Context, job *graph.Compiled, trigger strin
 		}
 		return r, err
 	}
+}
+
+// Upgrade switches a job to another program or, if that is nil, to its previous one, and waits for the outcome.
+func (c *Client) Upgrade(ctx context.Context, id core.JobID, to *graph.Compiled, trigger string) (*pb.RequestCheckpointOperationResponse, error) {
+	in := &pb.UpgradeJobRequest{JobId: id.Bytes(), TriggerId: trigger}
+	if to != nil {
+		c.cluster.programs.Store(keyOf(to.Job), to)
+		var err error
+		if in.JobGraph, err = json.Marshal(to.Job); err != nil {
+			return nil, err
+		}
+	}
+	for {
+		_, err := ask(ctx, func(ctx context.Context) (*pb.UpgradeJobResponse, error) { return c.gateway().UpgradeJob(ctx, in) })
+		if err != nil {
+			return nil, err
+		}
+		r, err := c.operation(ctx, &pb.TriggerCheckpointRequest{JobId: id.Bytes(), TriggerId: trigger})
+		if core.KindOf(err) != core.NotFound {
+			return r, err
+		}
+	}
+}
+
+// Job returns the status of a job.
+func (c *Client) Job(ctx context.Context, id core.JobID) (*scheduler.ArchivedJob, error) {
+	r, err := ask(ctx, func(ctx context.Context) (*pb.RequestJobResponse, error) {
+		return c.gateway().RequestJob(ctx, &pb.RequestJobRequest{JobId: id.Bytes()})
+	})
+	if err != nil {
+		return nil, err
+	}
+	var job scheduler.ArchivedJob
+	return &job, json.Unmarshal(r.GetJob(), &job)
 }
 
 // operation waits until it is known what became of a request.

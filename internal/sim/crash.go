@@ -40,6 +40,10 @@ const (
 	Restore Step = "restore" // a task reads a checkpoint
 	Request Step = "request" // a user asks for a savepoint
 	End     Step = "end"     // tasks report how far they are, the end of the job is stored
+
+	Prepare  Step = "prepare"   // a worker for the job's next graph is started
+	HandOver Step = "hand over" // slots pass to the next JobMaster
+	Deploy   Step = "deploy"    // tasks are sent to a TaskManager
 )
 
 // Crash ends one process, or all, once.
@@ -178,6 +182,12 @@ func stepOf(request any) Step {
 		return Request
 	case *pb.UpdateTaskExecutionStateRequest:
 		return End
+	case *pb.PrepareWorkerRequest:
+		return Prepare
+	case *pb.HandOverSlotsRequest:
+		return HandOver
+	case *pb.SubmitTasksRequest:
+		return Deploy
 	}
 	return ""
 }

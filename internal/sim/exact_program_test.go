@@ -403,6 +403,10 @@ func (x *exact) latest(ctx context.Context, c *Client, id core.JobID, from strin
 
 // compile makes a job of the program.
 func (x *exact) compile(i, parallelism int, from string) (*graph.Compiled, error) {
+	return x.compileWith(i, parallelism, from, x.ledger.sink)
+}
+
+func (x *exact) compileWith(i, parallelism int, from string, sink stream.Sink[exactRecord]) (*graph.Compiled, error) {
 	p, l := x.jobs[i], x.ledger
 	env := stream.NewEnv("exactly once", nil).Parallelism(parallelism).MaxParallelism(16)
 	env.Checkpointing(stream.Every(p.interval), stream.MaxConcurrentCheckpoints(p.concurrent), stream.MinPause(p.pause), stream.CheckpointTimeout(p.timeout),
@@ -450,13 +454,13 @@ func (x *exact) compile(i, parallelism int, from string) (*graph.Compiled, error
 	default:
 		counted = stream.Process(stream.KeyBy(records, key), &counter)
 	}
-	stream.To(counted.UID("counter"), l.sink).UID("sink")
+	stream.To(counted.UID("counter"), sink).UID("sink")
 	if x.windows {
 		sums := window.Counts(stream.KeyBy(first, key), window.Tumbling(100*time.Millisecond).Lateness(time.Hour)).UID("windows")
 		rows := stream.Map(sums, func(r window.Result[int, int64]) exactRecord {
 			return exactRecord{Partition: windowRow, Seq: int(r.Window.Start / 100), Key: r.Key, Count: int(r.Value)}
 		}).UID("rows")
-		stream.To(rows, l.sink).UID("window sink")
+		stream.To(rows, sink).UID("window sink")
 	}
 	sg, err := env.StreamGraph()
 	if err != nil {
@@ -495,6 +499,7 @@ type exactLedger struct {
 	refusals  int  // commits that fail, which are left
 	unheard   bool // the first job never hears that it has committed something
 	again     int  // transactions of an earlier job that a later one has committed, too
+	processed int  // records, with repetitions
 	last      time.Time
 	gap       time.Duration // the longest between two records of a job
 }
@@ -649,6 +654,7 @@ func (l *exactLedger) began() {
 func (l *exactLedger) counts() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.processed++
 	if now := time.Now(); l.last.IsZero() {
 		l.last = now
 	} else {

@@ -124,9 +124,12 @@ func (l *wireListener) Accept() (net.Conn, error) {
 
 // programKey is a job with one of its graphs.
 type programKey struct {
-	job  core.JobID
-	hash string
+	job     core.JobID
+	hash    string
+	program string
 }
+
+func keyOf(job *graph.JobGraph) programKey { return programKey{job.ID, job.Hash, job.Program.Name} }
 
 // inProcess makes the workers of a TaskManager that run the program.
 func (c *cluster) inProcess(name string) *taskexecutor.InProcess {
@@ -136,7 +139,7 @@ func (c *cluster) inProcess(name string) *taskexecutor.InProcess {
 			if err := json.Unmarshal(spec.Graph, &submitted); err != nil {
 				return nil, err
 			}
-			job, ok := c.programs.Load(programKey{spec.Job, submitted.Hash})
+			job, ok := c.programs.Load(keyOf(&submitted))
 			if !ok {
 				return nil, core.E("find program", core.NotFound, spec.Job.String(), errors.New("it was not submitted"))
 			}

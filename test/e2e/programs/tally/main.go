@@ -26,6 +26,7 @@ type options struct {
 	dir       string
 	saves     string
 	hangAbove int
+	failIf    string
 }
 
 func main() {
@@ -35,10 +36,11 @@ func main() {
 	flag.Uint64Var(&o.keys, "keys", 7, "keys")
 	flag.Float64Var(&o.rate, "rate", 1000, "records a second")
 	flag.DurationVar(&o.every, "every", 0, "interval of checkpoints; 0: as configured")
-	flag.IntVar(&o.shape, "shape", 1, "1: the first release; 2: a wider field and a new one; 3: another type; 4: no state; 5: another sink")
+	flag.IntVar(&o.shape, "shape", 1, "1: the first release; 2: a wider field and a new one; 3: another type; 4: no state; 5: another sink; 6: only the source")
 	flag.StringVar(&o.dir, "dir", "", "folder of checkpoints")
 	flag.StringVar(&o.saves, "saves", "", "folder of savepoints")
 	flag.IntVar(&o.hangAbove, "hang-above", 0, "parallelism above which Open never returns; 0: none")
+	flag.StringVar(&o.failIf, "fail-if", "", "shape 2 fails at each record while this file exists")
 	flag.Parse()
 	if o.out == "" {
 		fmt.Fprintln(os.Stderr, "usage: tally -out FOLDER [options]")
@@ -63,12 +65,16 @@ func build(env *stream.Env, o options) {
 	}
 	numbers := stream.From(env, datagen.Generate(func(n uint64) uint64 { return n }, settings...)).UID("numbers")
 	byKey := stream.KeyBy(numbers, func(n uint64) uint64 { return n % o.keys })
+	if o.shape == 6 {
+		stream.ForEach(numbers, func(uint64) error { return nil }).UID("discard")
+		return
+	}
 	var counts *stream.Stream[line]
 	switch o.shape {
 	case 1, 5:
 		counts = stream.Process(byKey, &first{state.NewValue[firstTally]("tally"), o.hangAbove}).UID("tally")
 	case 2:
-		counts = stream.Process(byKey, &second{state.NewValue[secondTally]("tally")}).UID("tally")
+		counts = stream.Process(byKey, &second{state.NewValue[secondTally]("tally"), o.failIf}).UID("tally")
 	case 3:
 		counts = stream.Process(byKey, &third{state.NewValue[string]("tally")}).UID("tally")
 	default:
@@ -119,12 +125,18 @@ type secondTally struct {
 	Count int64
 }
 
-type second struct{ tally *state.Value[secondTally] }
+type second struct {
+	tally  *state.Value[secondTally]
+	failIf string
+}
 
 func (s *second) State() []state.Descriptor { return []state.Descriptor{s.tally} }
 
 // Process counts, and keeps the last record.
 func (s *second) Process(ctx *stream.Context[uint64, line], n uint64) error {
+	if _, err := os.Stat(s.failIf); err == nil {
+		return fmt.Errorf("%s exists", s.failIf)
+	}
 	t, _ := s.tally.Get(ctx)
 	t.Count, t.Last = t.Count+1, n
 	s.tally.Set(ctx, t)
