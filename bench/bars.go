@@ -127,6 +127,8 @@ func limits() []limit {
 		{"ha", "restarts", lost(func(l *leaderLost) float64 { return float64(l.Restarts) }), 0},
 		{"failover-state", "silence p50", of(func(f *failover) float64 { return f.SilentP50 }), 500},
 		{"failover-state", "silence p99", of(func(f *failover) float64 { return f.SilentP99 }), 3000},
+		{"upgrade", "silence p50", of(func(f *failover) float64 { return f.SilentP50 }), 300},
+		{"upgrade", "silence max", of(func(f *failover) float64 { return f.SilentMax }), 1000},
 		{"sync", "tasks stand still, p99", func(l line) (float64, bool) {
 			if l.Stalls == nil {
 				return 0, false
@@ -197,7 +199,7 @@ func grouped(all []line) (order []caseKey, byCase map[caseKey]map[string][]line)
 	for _, l := range all {
 		k := caseKey{l.Job, l.Setup, l.Variant, l.Parallelism, l.Events, l.Interval}
 		switch l.Job {
-		case "state", "failover", "failover-state":
+		case "state", "failover", "failover-state", "upgrade":
 			k.events = 0 // as many as there were time for
 		}
 		if byCase[k] == nil {

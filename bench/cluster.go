@@ -31,8 +31,13 @@ type cluster struct {
 	client  *http.Client
 	slotsMs float64
 
-	daemon func(name string, args ...string) *exec.Cmd         // jobmanager or taskmanager
-	run    func(ctx context.Context, args ...string) *exec.Cmd // the client's run with a program
+	daemon func(name string, args ...string) *exec.Cmd                      // jobmanager or taskmanager
+	cli    func(ctx context.Context, verb string, args ...string) *exec.Cmd // a subcommand of the client
+}
+
+// run is the client's run with a program.
+func (cl *cluster) run(ctx context.Context, args ...string) *exec.Cmd {
+	return cl.cli(ctx, "run", args...)
 }
 
 type taskManager struct {
@@ -65,8 +70,8 @@ func startOurs(ctx context.Context, s settings, sp spec) (*cluster, error) {
 	cl.daemon = func(name string, args ...string) *exec.Cmd {
 		return exec.CommandContext(ctx, filepath.Join(s.work, name), append([]string{"--configDir", cl.dir}, args...)...)
 	}
-	cl.run = func(ctx context.Context, args ...string) *exec.Cmd {
-		cmd := exec.CommandContext(ctx, filepath.Join(s.work, "flink-go"), append([]string{"run", "-m", strings.TrimPrefix(cl.url, "http://")}, args...)...)
+	cl.cli = func(ctx context.Context, verb string, args ...string) *exec.Cmd {
+		cmd := exec.CommandContext(ctx, filepath.Join(s.work, "flink-go"), append([]string{verb, "-m", strings.TrimPrefix(cl.url, "http://")}, args...)...)
 		cmd.Env = append(os.Environ(), "FLINK_CONF_DIR="+cl.dir)
 		return cmd
 	}
@@ -373,8 +378,8 @@ web.refresh-interval: 50
 	cl.daemon = func(name string, args ...string) *exec.Cmd {
 		return script(ctx, name+".sh", append([]string{"start-foreground"}, args...)...)
 	}
-	cl.run = func(ctx context.Context, args ...string) *exec.Cmd {
-		return script(ctx, "flink", append([]string{"run"}, args...)...)
+	cl.cli = func(ctx context.Context, verb string, args ...string) *exec.Cmd {
+		return script(ctx, "flink", append([]string{verb}, args...)...)
 	}
 	return cl, cl.start(ctx, sp)
 }

@@ -65,6 +65,7 @@ func each(engineName, variant string) time.Duration {
 }
 
 // failoverRun kills one process of three TaskManagers with one slot each, of which two are in use, again and again.
+// The workload upgrade replaces the program of failover-state instead.
 func failoverRun(ctx context.Context, s settings, c bcase, engineName string) ([]line, error) {
 	s.interval = time.Second
 	sp := c.spec()
@@ -74,10 +75,14 @@ func failoverRun(ctx context.Context, s settings, c bcase, engineName string) ([
 		sp.conf += "heartbeat.interval: 1000\nheartbeat.timeout: 5000\n"
 	}
 	rate := int64(q5Rate)
-	if c.job == "failover-state" {
+	if c.job != "failover" {
 		rate = stateRate
 	}
-	duration := beforeKills + time.Duration(s.kills)*each(engineName, c.variant) + afterKills
+	times, period := s.kills, each(engineName, c.variant)
+	if c.job == "upgrade" {
+		times, period = s.upgrades, upgradePeriod(engineName)
+	}
+	duration := beforeKills + time.Duration(times)*period + afterKills
 	n := rate * int64(duration/time.Second)
 	want, err := s.faultless.of(ctx, s, c.job, n)
 	if err != nil {
@@ -109,11 +114,15 @@ func failoverRun(ctx context.Context, s settings, c bcase, engineName string) ([
 		return nil, err
 	}
 	f := trial{cl: cl, id: id, traces: newTraces(out), variant: c.variant, random: rand.New(rand.NewPCG(1, 2))}
-	err = f.kill(ctx, s.kills, each(engineName, c.variant))
+	disturb := f.killAndRecover
+	if c.job == "upgrade" {
+		disturb = func(ctx context.Context) error { return f.upgrade(ctx, args) }
+	}
+	err = f.repeat(ctx, times, period, disturb)
 	other := (machineCPU() - busy - (t.cpu() - before)) / time.Since(begin).Seconds()
 	t.end()
 	if err == nil {
-		err = cl.awaitJob(ctx, id, duration+5*time.Minute, func(j jobState) bool { return j.State == "FINISHED" })
+		err = cl.awaitJob(ctx, f.id, duration+5*time.Minute, func(j jobState) bool { return j.State == "FINISHED" })
 	}
 	if err == nil {
 		err = f.traces.more()
@@ -164,16 +173,16 @@ type trial struct {
 	stateBytes int64
 }
 
-// kill kills so many times, one kill in each period, or until the job has finished.
-func (f *trial) kill(ctx context.Context, kills int, period time.Duration) error {
+// repeat disturbs the job so many times, once in each period, or until it has finished.
+func (f *trial) repeat(ctx context.Context, times int, period time.Duration, disturb func(context.Context) error) error {
 	if err := f.cl.awaitJob(ctx, f.id, time.Minute, jobState.running); err != nil {
 		return err
 	}
 	next := time.Now().Add(beforeKills)
-	for range kills {
+	for range times {
 		// Anywhere between two checkpoints.
 		pause(time.Until(next) + time.Duration(f.random.Int64N(int64(time.Second))))
-		if err := f.killAndRecover(ctx); errors.Is(err, errFinished) {
+		if err := disturb(ctx); errors.Is(err, errFinished) {
 			return nil // recoveries took longer than thought: as many kills as there were time for
 		} else if err != nil {
 			return err
@@ -324,7 +333,7 @@ func (k faultless) of(ctx context.Context, s settings, job string, n int64) (out
 	}
 	events, p := strconv.FormatInt(n, 10), strconv.Itoa(s.parallelism)
 	args := []string{filepath.Join(s.work, "nexmark"), "-query", "q5", "-events", events, "-p", p, "--json"}
-	if job == "failover-state" {
+	if job != "failover" {
 		args = []string{filepath.Join(s.work, "state"), "-keys", strconv.Itoa(failoverKeys), "-updates", events, "-p", p, "--json"}
 	}
 	ls, err := execute(ctx, args)

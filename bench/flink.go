@@ -15,7 +15,7 @@ import (
 // runFlink runs one case on a Flink cluster of its own by the peer's script: one warm-up run, one measured.
 func runFlink(ctx context.Context, s settings, c bcase) ([]line, error) {
 	switch c.job {
-	case "failover", "failover-state":
+	case "failover", "failover-state", "upgrade":
 		return failoverRun(ctx, s, c, flink)
 	case "ha":
 		return flinkHARun(ctx, s, c)

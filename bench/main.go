@@ -100,7 +100,7 @@ func (l line) rss() float64 {
 }
 
 // workloads are the names that may be given. q5panes is q5 beside a Flink program that shares panes by hand.
-const workloads = "q0 q1 q2 q3 q5 q5panes q7 q8 q11 q18 q20 wordcount latency state start scale failover failover-state backpressure restore sync ha dashboard churn"
+const workloads = "q0 q1 q2 q3 q5 q5panes q7 q8 q11 q18 q20 wordcount latency state start scale failover failover-state upgrade backpressure restore sync ha dashboard churn"
 
 type settings struct {
 	flinkHome, peer, text, expected, out, work string
@@ -117,7 +117,7 @@ type settings struct {
 	managed                                    int    // MiB for state on disk of each TaskManager
 	keep                                       bool   // what the clusters leave
 	variant                                    string // part of the names of those that run
-	kills                                      int
+	kills, upgrades                            int
 	under                                      time.Duration // how long backpressure is looked at
 	duration                                   time.Duration // of a churn run
 	restore                                    int64         // bytes of state
@@ -148,6 +148,7 @@ func main() {
 	flag.IntVar(&s.managed, "managed", 1024, "MiB of each TaskManager for state on disk, of both engines")
 	flag.StringVar(&s.variant, "variant", "", "only variants with this in their name: worker, TaskManager, heartbeat, unaligned, heap, disk, session")
 	flag.IntVar(&s.kills, "kills", 10, "kills of a failover or ha run; of Flink's leader 5 at most")
+	flag.IntVar(&s.upgrades, "upgrades", 20, "upgrades of an upgrade run")
 	flag.DurationVar(&s.under, "under", time.Minute, "how long the checkpoints of a backpressure run are looked at")
 	flag.DurationVar(&s.duration, "duration", 30*time.Minute, "length of a churn run")
 	flag.Float64Var(&gigabytes, "gigabytes", 4, "state of a restore run; three times of it must be free on the disk")
@@ -349,6 +350,8 @@ func cases(job string, s settings) []bcase {
 		}
 	case "failover", "failover-state":
 		return failoverCases(job)
+	case "upgrade":
+		cs = append(cs, bcase{job: job, setup: "2x1"})
 	case "backpressure":
 		for _, how := range []string{aligned, unaligned} {
 			cs = append(cs, bcase{job: job, setup: "2x1", variant: how})

@@ -33,7 +33,7 @@ func runOurs(ctx context.Context, s settings, c bcase) ([]line, error) {
 		return startRun(ctx, s, c)
 	case "scale":
 		return scaleRun(ctx, s, c)
-	case "failover", "failover-state":
+	case "failover", "failover-state", "upgrade":
 		return failoverRun(ctx, s, c, engine)
 	case "ha":
 		return haRun(ctx, s, c)

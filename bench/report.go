@@ -28,10 +28,14 @@ func figures(ls []line) string {
 	m := func(f func(line) float64) float64 { return median(ls, f) }
 	other := fmt.Sprintf("other %.2f cores", m(func(l line) float64 { return l.OtherCores }))
 	switch ls[0].Job {
-	case "failover", "failover-state":
+	case "failover", "failover-state", "upgrade":
+		what := "kills"
+		if ls[0].Job == "upgrade" {
+			what = "upgrades"
+		}
 		f := func(get func(*failover) float64) float64 { return m(func(l line) float64 { return get(l.Failover) }) }
-		return fmt.Sprintf("%d kills: silence p50 %.0f ms, p99 %.0f, max %.0f; first new row after %.0f, %.0f, %.0f ms; a row every %.0f ms else; %.0f MB of state; results right; %s",
-			ls[0].Failover.Kills, f(func(f *failover) float64 { return f.SilentP50 }), f(func(f *failover) float64 { return f.SilentP99 }),
+		return fmt.Sprintf("%d %s: silence p50 %.0f ms, p99 %.0f, max %.0f; first new row after %.0f, %.0f, %.0f ms; a row every %.0f ms else; %.0f MB of state; results right; %s",
+			ls[0].Failover.Kills, what, f(func(f *failover) float64 { return f.SilentP50 }), f(func(f *failover) float64 { return f.SilentP99 }),
 			f(func(f *failover) float64 { return f.SilentMax }), f(func(f *failover) float64 { return f.FreshP50 }),
 			f(func(f *failover) float64 { return f.FreshP99 }), f(func(f *failover) float64 { return f.FreshMax }),
 			f(func(f *failover) float64 { return f.RowsEach }), f(func(f *failover) float64 { return float64(f.StateBytes) / 1e6 }), other)

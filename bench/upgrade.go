@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"time"
+)
+
+// upgradePeriod is the time from one upgrade to the next.
+func upgradePeriod(engineName string) time.Duration {
+	if engineName == engine {
+		return 5 * time.Second
+	}
+	return 15 * time.Second
+}
+
+var savepointPath = regexp.MustCompile(`Savepoint completed\. Path: (\S+)`)
+
+// upgrade replaces the job's program once, and returns when the new one has completed a checkpoint.
+func (f *trial) upgrade(ctx context.Context, program []string) error {
+	if err := f.cl.awaitJob(ctx, f.id, time.Minute, jobState.running); err != nil {
+		return err
+	}
+	replace := f.switchProgram
+	if f.cl.engine == flink {
+		replace = f.stopAndResubmit
+	}
+	f.kills = append(f.kills, time.Now())
+	if err := replace(ctx, program); err != nil {
+		return err
+	}
+	return f.cl.awaitJob(ctx, f.id, time.Minute, func(jobState) bool {
+		c, err := f.cl.checkpointsOf(ctx, f.id)
+		if err != nil || c.Latest.Completed == nil {
+			return false
+		}
+		f.stateBytes = c.Latest.Completed.StateBytes
+		return true
+	})
+}
+
+// switchProgram upgrades to a binary that the cluster has never seen: the same code with a new checksum.
+func (f *trial) switchProgram(ctx context.Context, program []string) error {
+	content, err := os.ReadFile(program[0])
+	if err != nil {
+		return fmt.Errorf("read the program: %w", err)
+	}
+	next := filepath.Join(f.cl.dir, "next")
+	if err := os.WriteFile(next, fmt.Append(content, len(f.kills)), 0o700); err != nil {
+		return fmt.Errorf("write the next program: %w", err)
+	}
+	if out, err := f.cl.cli(ctx, "upgrade", f.id, next).CombinedOutput(); err != nil {
+		return fmt.Errorf("upgrade: %w: %s", err, out)
+	}
+	return nil
+}
+
+// stopAndResubmit is Flink's upgrade, with the faster of its two savepoint formats.
+func (f *trial) stopAndResubmit(ctx context.Context, program []string) error {
+	dir := filepath.Join(f.cl.dir, "savepoints")
+	out, err := f.cl.cli(ctx, "stop", "--type", "native", "--savepointPath", dir, f.id).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("stop with a savepoint: %w: %s", err, out)
+	}
+	path := savepointPath.FindSubmatch(out)
+	if path == nil {
+		return fmt.Errorf("stop printed no savepoint: %s", out)
+	}
+	f.id, err = f.cl.submit(ctx, append([]string{"-s", string(path[1]), "--claimMode", "CLAIM"}, program...)...)
+	return err
+}
