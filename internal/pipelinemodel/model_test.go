@@ -2,6 +2,7 @@ package pipelinemodel_test
 
 import (
 	"flag"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,32 +57,36 @@ func TestEveryState(t *testing.T) {
 	}
 }
 
-// Each rule is needed: without it the checker finds a way to break a promise.
+// Each rule is needed: without it the checker finds a way to break a promise in the named topology.
 func TestEveryRuleIsNeeded(t *testing.T) {
-	for name, rules := range map[string]model.Rules{
-		"commit complete":     {CommitComplete: true},
-		"acknowledge current": {AcknowledgeCurrent: true},
-		"acknowledge all":     {AcknowledgeAll: true},
-		"no history":          {NoHistory: true},
-		"forget log":          {ForgetLog: true},
-		"keep newest":         {KeepNewest: true},
-		"ignore void":         {IgnoreVoid: true},
-		"held by several":     {HeldBySeveral: true},
-		"held before":         {HeldBefore: true},
-		"held current":        {HeldCurrent: true},
-		"no drain":            {NoDrain: true},
-		"no pause":            {NoPause: true},
-		"no requests":         {NoRequests: true},
-		"no refusal":          {NoRefusal: true},
+	const limit = 3_000_000
+	for name, c := range map[string]struct {
+		rules    model.Rules
+		topology string
+	}{
+		"commit complete":     {model.Rules{CommitComplete: true}, "pair with a buffer"},
+		"acknowledge current": {model.Rules{AcknowledgeCurrent: true}, "committed with a restart"},
+		"acknowledge all":     {model.Rules{AcknowledgeAll: true}, "two publishers"},
+		"no history":          {model.Rules{NoHistory: true}, "committed with a restart"},
+		"forget log":          {model.Rules{ForgetLog: true}, "committed with a restart"},
+		"keep newest":         {model.Rules{KeepNewest: true}, "pair with a buffer"},
+		"ignore void":         {model.Rules{IgnoreVoid: true}, "committed with a restart"},
+		"held by several":     {model.Rules{HeldBySeveral: true}, "two publishers"},
+		"held before":         {model.Rules{HeldBefore: true}, "pair with a restart"},
+		"held current":        {model.Rules{HeldCurrent: true}, "pair with a buffer"},
+		"no drain":            {model.Rules{NoDrain: true}, "committed with a buffer"},
+		"no pause":            {model.Rules{NoPause: true}, "committed with a buffer"},
+		"no requests":         {model.Rules{NoRequests: true}, "committed with a buffer"},
+		"no refusal":          {model.Rules{NoRefusal: true}, "committed with a restart"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, top := range topologies(false) {
-				if states, way, err := model.Explore(model.New(top, rules), 3_000_000); err != nil {
-					t.Logf("%s, after %d states: %v\n%s", top.Name, states, err, strings.Join(way, "\n"))
-					return
-				}
+			all := topologies(false)
+			top := all[slices.IndexFunc(all, func(top *model.Topology) bool { return top.Name == c.topology })]
+			states, way, err := model.Explore(model.New(top, c.rules), limit)
+			if err == nil || states > limit {
+				t.Fatalf("nothing breaks in %d states", states)
 			}
-			t.Error("nothing breaks")
+			t.Logf("after %d states: %v\n%s", states, err, strings.Join(way, "\n"))
 		})
 	}
 }
