@@ -145,7 +145,18 @@ func difference(got, want []any, ordered bool) string {
 
 // sorted orders records by their text.
 func sorted(values []any) []any {
-	return slices.SortedFunc(slices.Values(values), func(a, b any) int {
-		return strings.Compare(fmt.Sprintf("%+v", a), fmt.Sprintf("%+v", b))
-	})
+	type printed struct {
+		text  string
+		value any
+	}
+	all := make([]printed, len(values))
+	for i, v := range values {
+		all[i] = printed{fmt.Sprintf("%+v", v), v}
+	}
+	slices.SortFunc(all, func(a, b printed) int { return strings.Compare(a.text, b.text) })
+	out := make([]any, len(all))
+	for i, p := range all {
+		out[i] = p.value
+	}
+	return out
 }

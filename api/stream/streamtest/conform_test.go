@@ -51,8 +51,15 @@ func (l *loner) Record(_ *int, ts int64) {
 	l.Out.Record(&l.n, ts)
 }
 
+func numberCount() int {
+	if testing.Short() {
+		return 500
+	}
+	return 2000
+}
+
 func numbers(h *streamtest.OperatorHarness[int, int]) {
-	for from := 1; from < 2000; from += 500 {
+	for from := 1; from < numberCount(); from += 500 {
 		for i := range 500 {
 			h.Send(from + i)
 		}
@@ -81,7 +88,7 @@ func TestConformNoticesWhatAnOperatorMustNotDo(t *testing.T) {
 	} {
 		s := &spy{TB: t}
 		got := streamtest.ConformOperator(s, fragment(c.make), numbers)
-		if len(got) < 2000 {
+		if len(got) < numberCount() {
 			t.Errorf("%s: %d records", c.name, len(got))
 		}
 		text := strings.Join(s.errors, "\n")
