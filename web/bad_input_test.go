@@ -412,7 +412,7 @@ func TestB30_ManyMetrics(t *testing.T) {
 
 // TestB31_WrongJob: cancel and stop of what cannot be canceled or stopped.
 func TestB31_WrongJob(t *testing.T) {
-	f := newFixture(t)
+	f := newFixture(t, "rest.await-leader-timeout=10 ms") // a job that never starts is awaited for as long
 	for _, c := range []struct {
 		method, path string
 		code         int
