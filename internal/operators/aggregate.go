@@ -4,7 +4,6 @@ import (
 	"reflect"
 
 	"github.com/flink-go/flink-go/graph/operator"
-	"github.com/flink-go/flink-go/internal/records"
 	"github.com/flink-go/flink-go/internal/serde"
 	backend "github.com/flink-go/flink-go/internal/state"
 )
@@ -44,7 +43,7 @@ func (a Aggregate) New(b *Base, atEnd bool) Operator {
 }
 
 // Preview implements records.Previewer.
-func (n *aggregateOperator) Preview(batch records.Batch) { n.Prefetch(&n.prefetcher, n.store, batch) }
+func (n *aggregateOperator) Preview(batch Batch) { n.Prefetch(&n.prefetcher, n.store, batch) }
 
 func (n *aggregateOperator) Record(v any, ts int64) {
 	acc, first := n.store.Ref(n.key, n.selectKey(0, v, ts))

@@ -1,12 +1,9 @@
 package operators
 
-import (
-	"github.com/flink-go/flink-go/internal/records"
-	backend "github.com/flink-go/flink-go/internal/state"
-)
+import backend "github.com/flink-go/flink-go/internal/state"
 
 // Prefetch loads the entries for a batch of the first input into the cache.
-func (b *Base) Prefetch(p *backend.Prefetcher, store *backend.Store, batch records.Batch) {
+func (b *Base) Prefetch(p *backend.Prefetcher, store *backend.Store, batch Batch) {
 	if !p.Begin(store) {
 		return
 	}

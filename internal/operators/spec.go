@@ -11,6 +11,9 @@ type Receiver = records.Receiver
 // Control is the part of a Receiver that takes no records.
 type Control = records.Control
 
+// Batch is what an operator can preview.
+type Batch = records.Batch
+
 // Stream is a stream of api/stream without its type parameters, while the program is built.
 type Stream interface {
 	Type() *Type

@@ -9,7 +9,6 @@ import (
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/operators"
-	"github.com/flink-go/flink-go/internal/records"
 	backend "github.com/flink-go/flink-go/internal/state"
 )
 
@@ -91,7 +90,7 @@ func (n *sliceOperator) Close() error {
 }
 
 // Preview implements records.Previewer. The records of a batch mostly belong to one slice.
-func (n *sliceOperator) Preview(batch records.Batch) {
+func (n *sliceOperator) Preview(batch operators.Batch) {
 	_, ts := batch.At(batch.Len() / 2)
 	if n.byClock {
 		ts = n.current.start
