@@ -46,6 +46,20 @@ type running struct {
 	m   *machine.Machine
 	a   machine.Audit
 	job string
+
+	began time.Time // before the job was submitted
+}
+
+// remainder is the job that continues this one from a savepoint or checkpoint, at full speed. Its input ends a little
+// after the furthest record that the rate can have allowed so far.
+func (r *running) remainder() machine.Audit {
+	const more = 10_000
+	a := r.a
+	if !long() {
+		a.Records = min(a.Records, uint64(time.Since(r.began).Seconds()*float64(a.Rate))+more)
+	}
+	a.Rate = 0
+	return a
 }
 
 // start starts a cluster and a job with a checkpoint every 500 ms, and returns when the first one is complete.
@@ -60,7 +74,7 @@ func startOn(t *testing.T, o machine.Options) *running {
 	// The next leader restarts tasks that busy TaskManagers do not report by then. Tests in which tasks are lost, too, want to wait for less.
 	o.Settings = append([]string{"high-availability.takeover-timeout=1 min"}, o.Settings...)
 	m := cluster(t, o)
-	r := &running{t: t, m: m, a: machine.Audit{Plan: ledger.Plan{Seed: 7, Partitions: 4, Records: uint64(either(150_000, 500_000)), Keys: 500}, Parallelism: 3, Rate: 150,
+	r := &running{t: t, m: m, began: time.Now(), a: machine.Audit{Plan: ledger.Plan{Seed: 7, Partitions: 4, Records: uint64(either(150_000, 500_000)), Keys: 500}, Parallelism: 3, Rate: 150,
 		Settings: []string{"execution.checkpointing.interval=500 ms", "execution.checkpointing.externalized-checkpoint-retention=RETAIN_ON_CANCELLATION"}}}
 	var err error
 	if r.job, err = m.Run(t.Context(), r.a, "", "out"); err != nil {
@@ -245,8 +259,7 @@ func (r *running) savepoint() (path string) {
 // rest reads the rest from a savepoint or checkpoint, and audits all of the output.
 func (r *running) rest(from string) {
 	r.t.Helper()
-	a := r.a
-	a.Rate = 0
+	a := r.remainder()
 	job, err := r.m.Run(r.t.Context(), a, from, "out")
 	if err != nil {
 		r.t.Fatal(err)
@@ -254,7 +267,7 @@ func (r *running) rest(from string) {
 	if err := r.m.AwaitEnd(job); err != nil {
 		r.t.Fatal(err)
 	}
-	found, err := ledger.Check(r.a.Plan, r.m.Path("out"), true)
+	found, err := ledger.Check(a.Plan, r.m.Path("out"), true)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ func killPipeline(t *testing.T, m *machine.Machine, deliver string) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	run := func(out string, flags ...string) *running {
 		// There is input for a quarter of an hour: no publisher ends before it is stopped.
-		r := &running{t: t, m: m, a: machine.Audit{Plan: ledger.Plan{Seed: seed, Partitions: 4, Records: uint64(either(50_000, 400_000)), Keys: 500}, Parallelism: 2, Rate: either(50, 200),
+		r := &running{t: t, m: m, began: time.Now(), a: machine.Audit{Plan: ledger.Plan{Seed: seed, Partitions: 4, Records: uint64(either(50_000, 400_000)), Keys: 500}, Parallelism: 2, Rate: either(50, 200),
 			Settings: []string{"execution.checkpointing.interval=200 ms"}, Pipeline: flags}}
 		var err error
 		if r.job, err = m.Run(t.Context(), r.a, "", out); err != nil {
@@ -88,9 +88,8 @@ func killPipeline(t *testing.T, m *machine.Machine, deliver string) {
 		subscriber.progress()
 	}
 
-	a := publisher.a
-	a.Rate = 0
 	savepoint := publisher.savepoint()
+	a := publisher.remainder()
 	if deliver == "at-most-once" { // the end may be among what it misses
 		subscriber.savepoint()
 	} else {
@@ -116,7 +115,7 @@ func TestR51_SubscriberStandsStill(t *testing.T) {
 	m := cluster(t, machine.Options{JobManagers: 1, TaskManagers: 3})
 	plan := ledger.Plan{Seed: 51, Partitions: 4, Records: uint64(either(400_000, 1_500_000)), Keys: 500} // for more than six minutes
 	run := func(out string, flags ...string) *running {
-		r := &running{t: t, m: m, a: machine.Audit{Plan: plan, Parallelism: 1, Rate: 1000,
+		r := &running{t: t, m: m, began: time.Now(), a: machine.Audit{Plan: plan, Parallelism: 1, Rate: 1000,
 			Settings: []string{"execution.checkpointing.interval=200 ms", "nettyconnector.buffer.memory=256 kb"}, Pipeline: flags}}
 		var err error
 		if r.job, err = m.Run(t.Context(), r.a, "", out); err != nil {
@@ -148,9 +147,9 @@ func TestR51_SubscriberStandsStill(t *testing.T) {
 	publisher.same(published, "a subscriber stands still")
 	second.same(read, "another subscriber stands still")
 
-	a := publisher.a
-	a.Rate = 0
-	rest, err := m.Run(t.Context(), a, publisher.savepoint(), "none")
+	savepoint := publisher.savepoint()
+	a := publisher.remainder()
+	rest, err := m.Run(t.Context(), a, savepoint, "none")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +159,7 @@ func TestR51_SubscriberStandsStill(t *testing.T) {
 		}
 	}
 	for _, out := range []string{still, other} {
-		if err := promised(plan, m.Path(out), "exactly-once"); err != nil {
+		if err := promised(a.Plan, m.Path(out), "exactly-once"); err != nil {
 			t.Errorf("%s: %v", out, err)
 		}
 	}
