@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/test/chaos/ledger"
@@ -121,7 +122,7 @@ func TestUpgradeOfAPipeline(t *testing.T) {
 	t.Parallel()
 	m := cluster(t, machine.Options{JobManagers: 1, TaskManagers: 3})
 	run := func(out string, flags ...string) *running {
-		r := &running{t: t, m: m, a: machine.Audit{
+		r := &running{t: t, m: m, began: time.Now(), a: machine.Audit{
 			Plan: ledger.Plan{Seed: 3, Partitions: 4, Records: 50_000, Keys: 500}, Parallelism: 2, Rate: 50,
 			Settings: []string{"execution.checkpointing.interval=200 ms"}, Pipeline: flags,
 		}}
@@ -132,6 +133,7 @@ func TestUpgradeOfAPipeline(t *testing.T) {
 		return r
 	}
 	publisher, subscriber := run("none", "-publish", "orders"), run("out", "-read", "orders")
+	subscriber.awaitOutput("out")
 	subscriber.progress()
 	publisher.progress()
 	audit := filepath.Join(binDir, "audit")
@@ -151,9 +153,9 @@ func TestUpgradeOfAPipeline(t *testing.T) {
 			t.Errorf("job %s restarted %d times: %s", r.job, n, m.Cause(t.Context(), r.job))
 		}
 	}
-	a := publisher.a
-	a.Rate = 0
-	rest, err := m.Run(t.Context(), a, publisher.savepoint(), "none")
+	savepoint := publisher.savepoint()
+	a := publisher.remainder()
+	rest, err := m.Run(t.Context(), a, savepoint, "none")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,6 +171,7 @@ func TestUpgradeOfAPipeline(t *testing.T) {
 
 // With a single data port the new worker cannot start beside the old one, and follows it.
 func TestUpgradeWithOneDataPort(t *testing.T) {
+	t.Parallel()
 	port, err := freePort()
 	if err != nil {
 		t.Fatal(err)
