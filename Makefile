@@ -74,7 +74,7 @@ servers: ## Connectors, formats and storage against real servers (Kafka, Postgre
 	  $$(git grep -l '^//go:build e2e' -- '*_test.go' ':!test/e2e' | xargs -n 1 dirname | sort -u | sed 's|^|./|')
 
 # The packages left out are slow. They have no concurrent code, or the tests of other packages run it.
-RACE_PACKAGES = $$(go list ./... | grep -vE '/(api/stream|examples/nexmark|internal/(arch|doccheck|pipelinemodel))$$')
+RACE_PACKAGES = $$(go list ./... | grep -vE '/(api/stream|conf|examples/nexmark|internal/(arch|doccheck|pipelinemodel))$$')
 
 # By default every process sleeps for a second before it exits.
 race: ## Unit tests with the race detector and checkptr
