@@ -140,6 +140,7 @@ var layers = map[string][]string{
 	"examples/kafka": {"api/job", "api/stream", "api/stream/window", "connectors/kafka", "formats", "formats/json"},
 	"test/yarn/":     {"api/job", "api/stream", "api/stream/state", "connectors/", "runtime/checkpoint/storage/hdfs"},
 	"test/kafka/":    {"api/job", "api/stream", "api/stream/state", "connectors/kafka", "formats", "internal/prereq", "test/chaos/machine"},
+	"examples/lake":  {"api/job", "api/stream", "api/stream/window", "connectors/", "formats/json", "runtime/checkpoint/storage/s3"},
 
 	"internal/sources":      {"core", "graph/operator", "graph/snapshot", "rpc/proto", "internal/operators"},
 	"internal/accumulators": {"core", "graph", "rpc/proto"},
@@ -159,6 +160,7 @@ var layers = map[string][]string{
 	"internal/deploy": {"core", "conf", "internal/certs", "runtime/driver"},
 
 	"internal/storedregistry": {"core", "rpc", "rpc/proto", "runtime/checkpoint/storage", "runtime/registry"},
+	"internal/kubernetes":     {"core", "conf", "internal/deploy", "runtime/driver"},
 
 	"internal/captures":  {"graph"},
 	"internal/keygroups": {"core", "graph", "graph/snapshot", "rpc/proto"},
@@ -292,6 +294,7 @@ func TestSoleImporters(t *testing.T) {
 		"github.com/cockroachdb/pebble":       {"runtime/state/pebble"},
 		"gocloud.dev":                         {"runtime/checkpoint/storage/bucket", "runtime/checkpoint/storage/s3", "runtime/checkpoint/storage/gs"},
 		"github.com/colinmarc/hdfs":           {"runtime/checkpoint/storage/hdfs"},
+		"k8s.io":                              {"internal/kubernetes"},
 		"github.com/jackc":                    {"connectors/postgres"},
 		"github.com/twmb/avro":                {"formats/avro"},
 		"github.com/parquet-go":               {"formats/parquet"},

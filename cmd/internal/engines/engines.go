@@ -3,12 +3,15 @@ package engines
 
 import (
 	"github.com/flink-go/flink-go/internal/deploy"
+	"github.com/flink-go/flink-go/internal/kubernetes"
 	"github.com/flink-go/flink-go/internal/yarn"
+	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
 // All returns the engines by the value of resourcemanager.driver.
 func All() map[string]deploy.Engine {
 	all := map[string]deploy.Engine{}
+	all["kubernetes"] = kubernetes.Engine(cluster.Version())
 	all["yarn"] = yarn.Engine()
 	return all
 }
