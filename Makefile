@@ -16,7 +16,7 @@ $(CHECKS): export GOFLAGS := $(GOFLAGS) $(CHECK_FLAGS)
 # Property tests draw the same cases in every run of make. RAPID_SEED=0, like plain go test, draws new ones.
 export RAPID_SEED ?= 1
 
-.PHONY: $(CHECKS) help all build dist demo test test-all background-checks foreground-tests sim-pipelines fmt generate ui \
+.PHONY: $(CHECKS) help all build dist image demo test test-all background-checks foreground-tests sim-pipelines fmt generate ui \
   ui-check chaos chaos-ha chaos-pipeline stress bench bench-pipeline clean
 
 help: ## Show this list
@@ -33,6 +33,9 @@ build: ## Static binaries into bin/
 
 dist: ## Release archives with checksums, into dist/ (PLATFORMS="linux/amd64 ...")
 	PLATFORMS="$(PLATFORMS)" tools/dist.sh
+
+image: ## The container image as an archive in dist/, without Docker (IMAGE=name:tag, PROGRAMS="job binaries to add")
+	tools/image.sh $(PROGRAMS)
 
 test: unit smoke ## Every package, and a smoke test on real processes; needs only Go and make
 
