@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Kafka: one KRaft broker from Maven Central, on Java 17. It listens on 127.0.0.1 at ${KAFKA_PORT:-19092} in plain text,
+# Kafka: one KRaft broker from Maven Central, on Java 17. It listens on ${KAFKA_HOST:-127.0.0.1} at ${KAFKA_PORT:-19092} in plain text,
 # at the next port as controller, and at the one after that with SASL: PLAIN and SCRAM-SHA-512 as alice / alice-secret, or an unsigned token.
 # crash kills it and starts it again on its data. java runs a class or source file with Kafka's jars.
 . "$(dirname "$0")/lib.sh"
-VERSION=4.1.2 PORT=${KAFKA_PORT:-19092}
+VERSION=4.1.2 HOST=${KAFKA_HOST:-127.0.0.1} PORT=${KAFKA_PORT:-19092}
 NAME=kafka-$PORT JAVA=${JAVA:-java}
 TOP=$DATA/$NAME
 artifacts=(org.apache.kafka:kafka_2.13:$VERSION org.apache.kafka:kafka-tools:$VERSION org.slf4j:slf4j-simple:1.7.36)
@@ -11,7 +11,7 @@ tool() { "$JAVA" -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dorg.slf4j.s
 run() {
   background "$NAME" "$JAVA" -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "$LIB/kafka/*" kafka.Kafka "$TOP/server.properties"
   until_ok 300 grep -q 'Kafka Server started' "$RUN/$NAME.log" || { tail -20 "$RUN/$NAME.log" >&2; exit 1; }
-  echo "127.0.0.1:$PORT"
+  echo "$HOST:$PORT"
 }
 kill_broker() {
   alive "$NAME" || return 0
@@ -21,7 +21,7 @@ kill_broker() {
   until_ok 60 not_listening
   rm -f "$RUN/$NAME.pid" "$RUN/$NAME.log"
 }
-not_listening() { ! (exec 3<>"/dev/tcp/127.0.0.1/$PORT"); }
+not_listening() { ! (exec 3<>"/dev/tcp/$HOST/$PORT"); }
 case ${1:-} in
 install)
   [ -e "$LIB/kafka/.installed" ] || maven_jars "$LIB/kafka" "${artifacts[@]}" ;;
@@ -33,7 +33,7 @@ start)
 process.roles=broker,controller
 node.id=1
 controller.quorum.voters=1@127.0.0.1:$((PORT + 1))
-listeners=PLAINTEXT://127.0.0.1:$PORT,CONTROLLER://127.0.0.1:$((PORT + 1)),SASL_PLAINTEXT://127.0.0.1:$((PORT + 2))
+listeners=PLAINTEXT://$HOST:$PORT,CONTROLLER://127.0.0.1:$((PORT + 1)),SASL_PLAINTEXT://127.0.0.1:$((PORT + 2))
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT
 controller.listener.names=CONTROLLER
 inter.broker.listener.name=PLAINTEXT

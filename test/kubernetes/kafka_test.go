@@ -1,0 +1,64 @@
+//go:build e2e
+
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/flink-go/flink-go/internal/prereq"
+)
+
+// The walk-through of docs/kubernetes.md.
+func TestKafkaToS3(t *testing.T) {
+	if os.Getenv("FLINKGO_E2E_LONG") == "" {
+		t.Skip("set FLINKGO_E2E_LONG=1 to start Kafka beside Kubernetes")
+	}
+	t.Parallel()
+	c := newNamespace(t).perJob("totals")
+	const brokers = node + ":9092"
+	kafka := func(args ...string) []string {
+		return append([]string{"env", "KAFKA_HOST=" + node, "KAFKA_PORT=9092", root + "/test/e2e/servers/kafka.sh"}, args...)
+	}
+	t.Cleanup(func() { c.run(kafka("stop")...) })
+	_, err := c.try(kafka("start")...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 {
+		prereq.Missing(t, err.Error())
+	}
+	c.check(err)
+	c.run(kafka("java", "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", brokers, "--create", "--topic", "orders")...)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	producer := c.command(ctx, kafka("java", "org.apache.kafka.tools.ConsoleProducer", "--bootstrap-server", brokers, "--topic", "orders")...)
+	producer.Stdin = strings.NewReader(`{"customer":"ada","cents":1250,"time":"2026-01-05T10:00:07Z"}
+{"customer":"ada","cents":500,"time":"2026-01-05T10:00:42Z"}
+{"customer":"bob","cents":99,"time":"2026-01-05T10:02:00Z"}
+`)
+	_, err = output(producer)
+	c.check(err)
+
+	c.check(build(root + "/examples/lake"))
+	c.kubectl("create", "secret", "generic", "s3", "--from-literal=id=test", "--from-literal=key=testtest")
+	job := c.outcome("run", "-d",
+		"-D", "kubernetes.env.secretKeyRef=env:AWS_ACCESS_KEY_ID,secret:s3,key:id;env:AWS_SECRET_ACCESS_KEY,secret:s3,key:key",
+		binary("lake"), "-brokers", brokers, "-out", c.url("totals")).Job
+	want := []string{`{"customer":"ada","minute":"2026-01-05T10:00:00Z","cents":1750}`}
+	totals := func() error {
+		if got := slices.Sorted(slices.Values(c.committed("totals"))); !slices.Equal(got, want) {
+			return fmt.Errorf("totals %v, want %v", got, want)
+		}
+		return nil
+	}
+	c.await("the first window", totals)
+	c.flinkGo("stop", "--drain", job)
+	want = append(want, `{"customer":"bob","minute":"2026-01-05T10:02:00Z","cents":99}`)
+	c.kubectl("delete", "secret", "s3")
+	c.await("the end of the cluster", c.leftovers)
+	c.check(totals())
+}

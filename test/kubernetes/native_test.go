@@ -1,0 +1,96 @@
+//go:build e2e
+
+package kubernetes
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+func TestPerJobClusterIsExactlyOnce(t *testing.T) {
+	t.Parallel()
+	c := newNamespace(t).perJob("proof")
+	job := c.outcome("run", "-d", binary("counter"), "-out", c.url("out")).Job
+	c.awaitTasks("output", 1)
+
+	before := c.tasks()
+	c.kill(c.pods("taskmanager")[0])
+	c.awaitTasks("output after the loss of the TaskManager", before+1)
+	c.awaitCheckpoint(job)
+
+	// The new JobManager has another address and an empty disk, and may overlap with the old one.
+	before = c.tasks()
+	old := c.pods("jobmanager")[0]
+	c.kill(old)
+	c.kubectl("delete", old, "--force")
+	c.awaitCheckpoint(job)
+	c.checkNoRestart(before)
+
+	c.flinkGo("rescale", "-p", "2", job)
+	c.awaitTasks("output after the rescale", before+2)
+	c.awaitCheckpoint(job)
+
+	savepoint := c.outcome("stop", job).Savepoint
+	c.await("the end of the cluster", c.leftovers)
+
+	count := c.beyondOutput()
+	c.flinkGo("run", "-s", savepoint, binary("counter"), "-out", c.url("out"), "-count", strconv.FormatUint(count, 10))
+	c.checkExact(count)
+	c.check(c.leftovers())
+	if left := c.files("checkpoints"); len(left) > 0 {
+		t.Errorf("left in the checkpoint directory: %v", left)
+	}
+}
+
+func TestSessionCluster(t *testing.T) {
+	t.Parallel()
+	c := newNamespace(t).session("shared")
+	c.apply(`{apiVersion: v1, kind: Secret, metadata: {name: words, labels: {fixture: "yes"}}, stringData: {hello: $(HOME)-salut}}`)
+	template := c.write("pod.yaml", `{apiVersion: v1, kind: Pod, metadata: {labels: {team: data}}}`)
+	c.flinkGo("cluster start", "-D", "kubernetes.pod-template-file.taskmanager="+template,
+		"-D", "kubernetes.env.secretKeyRef=env:GREETING,secret:words,key:hello", "-D", "kubernetes.secrets=words:/words",
+		"-D", "resourcemanager.taskmanager-timeout=1s")
+	if pods := c.pods("taskmanager"); len(pods) > 0 {
+		t.Errorf("a session without jobs has TaskManagers: %v", pods)
+	}
+	_, err := c.try(c.args("cluster start")...)
+	c.check(contains(fmt.Sprint(err), "already exists"))
+
+	job := c.outcome("run", "-d", "-D", "execution.checkpointing.externalized-checkpoint-retention=RETAIN_ON_CANCELLATION",
+		binary("counter")).Job
+	c.await("output in kubectl logs", func() error {
+		logs, _ := c.try("kubectl", "-n", c.name, "logs", "-l", "team=data", "--tail=-1")
+		return contains(logs, "record 0 ", "$(HOME)-salut")
+	})
+	c.check(contains(c.flinkGo("list"), job))
+
+	service := c.kubectl("get", "service", "shared-rest", "-o", "jsonpath={.spec.clusterIP}")
+	c.await("a refusal of REST without a token", func() error {
+		code, _ := c.try("curl", "-sk", "-m", "10", "-o", "/dev/null", "-w", "%{http_code}", "https://"+service+":8081/jobs")
+		return contains(code, "401")
+	})
+	if can, _ := c.try("kubectl", "-n", c.name, "auth", "can-i", "get", "secrets",
+		"--as", "system:serviceaccount:"+c.name+":shared-jobmanager"); strings.TrimSpace(can) != "no" {
+		t.Errorf("can the JobManager read Secrets? %s", can)
+	}
+
+	c.awaitCheckpoint(job)
+	c.flinkGo("cancel", job)
+	c.await("the release of the idle TaskManager", func() error {
+		if pods := c.pods("taskmanager"); len(pods) > 0 {
+			return fmt.Errorf("there are still %v", pods)
+		}
+		return nil
+	})
+	c.flinkGo("cluster stop")
+	c.check(c.leftovers())
+	if kept := c.files("checkpoints/" + job); !slices.ContainsFunc(kept, func(f string) bool { return filepath.Base(f) == "_metadata" }) {
+		t.Errorf("the retained checkpoint is gone; there are only %v", kept)
+	}
+	_, err = c.try(c.args("list")...)
+	c.check(contains(fmt.Sprint(err), "there is none in namespace "+c.name))
+}
