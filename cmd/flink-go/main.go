@@ -39,7 +39,7 @@ func mainCode(args []string, in io.Reader, out, errOut io.Writer) int {
 }
 
 func (a *app) execute(ctx context.Context, args []string) int {
-	root := newRoot(a)
+	root := newRoot(a) //nolint:contextcheck // cobra hands ctx to the commands
 	root.SetArgs(gnuFlags(args))
 	return exitCode(ctx, a.release(ctx, root.ExecuteContext(ctx)), a.err)
 }

@@ -133,9 +133,9 @@ func (a *app) release(ctx context.Context, err error) error {
 
 // reach are the flags with which a later command finds the hosted cluster.
 func (a *app) reach(t target) string {
-	flags := "-t " + string(t)
+	flags := []string{"-t", string(t)}
 	for _, setting := range a.hosted.Settings() {
-		flags += " -D " + shellQuote(setting)
+		flags = append(flags, "-D", shellQuote(setting))
 	}
-	return flags
+	return strings.Join(flags, " ")
 }

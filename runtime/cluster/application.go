@@ -14,11 +14,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/clip"
+	"github.com/flink-go/flink-go/internal/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/blob"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
@@ -109,13 +111,21 @@ func (m *JobManager) runApplication(ctx context.Context, c *conf.Config, id core
 			return err
 		}
 	}
-	cmd := exec.CommandContext(ctx, program, conf.ApplicationArgs.Get(c)...)
-	cmd.Env = append(applicationEnviron(c, m.dir.path),
-		"FLINKGO_ROLE=submit", "FLINKGO_DETACHED=1", "FLINKGO_REST="+m.ownREST, "FLINKGO_JOB_ID="+id.String())
 	var last tail
-	cmd.Stdout, cmd.Stderr = os.Stdout, io.MultiWriter(os.Stderr, &last)
-	cmd.WaitDelay = time.Second // a child of the program may keep its output open
-	if err := cmd.Run(); err != nil {
+	run := func() error {
+		cmd := exec.CommandContext(ctx, program, conf.ApplicationArgs.Get(c)...)
+		cmd.Env = append(applicationEnviron(c, m.dir.path),
+			"FLINKGO_ROLE=submit", "FLINKGO_DETACHED=1", "FLINKGO_REST="+m.ownREST, "FLINKGO_JOB_ID="+id.String())
+		cmd.Stdout, cmd.Stderr = os.Stdout, io.MultiWriter(os.Stderr, &last)
+		cmd.WaitDelay = time.Second // a child of the program may keep its output open
+		return cmd.Run()
+	}
+	err := run()
+	// A process that was forked during the download has the file open until it execs.
+	for errors.Is(err, syscall.ETXTBSY) && retry.Sleep(ctx, 10*time.Millisecond) == nil {
+		err = run()
+	}
+	if err != nil {
 		if ctx.Err() != nil {
 			return fmt.Errorf("it submitted no job within %s", conf.ClusterLaunchTimeout.Key)
 		}
@@ -154,6 +164,16 @@ func applicationEnviron(c *conf.Config, workDir string) []string {
 		}
 	}
 	return append(environ, "FLINKGO_FORWARD_ENV="+strings.Join(conf.ApplicationEnv.Get(c), ","))
+}
+
+// hideProgramCredentials is c as REST may show it: the URL of the program may have a password or a signature.
+func hideProgramCredentials(c *conf.Config) (*conf.Config, error) {
+	u, err := url.Parse(conf.ApplicationProgram.Get(c))
+	if err != nil || u.User == nil && u.RawQuery == "" {
+		return c, nil //nolint:nilerr // a path has no credentials
+	}
+	u.User, u.RawQuery = nil, ""
+	return c.With(map[string]string{conf.ApplicationProgram.Key: u.String()}, "without credentials")
 }
 
 // download copies a program into dir and returns its path.

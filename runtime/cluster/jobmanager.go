@@ -322,6 +322,9 @@ func (m *JobManager) startWeb(c *conf.Config, store *blob.Store) error {
 	if err != nil {
 		return err
 	}
+	if c, err = hideProgramCredentials(c); err != nil {
+		return err
+	}
 	session := rpc.NewConnectors(thisSession{m.leadership, m.service, m.service.Address(), m.member})
 	m.reporting.registry.Add(jobs.Provider(session.Dispatcher(rpc.Address{Endpoint: dispatcher.EndpointName}), m.log,
 		metrics.Var(metrics.VarHost, hostOf(m.service.Address()))))

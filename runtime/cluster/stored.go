@@ -142,7 +142,7 @@ func followStoredLeader(
 				address, err := home.Leader(lookup)
 				cancel()
 				if err == nil {
-					leaders.Also(address)
+					leaders.Also(address) //nolint:contextcheck // it is asked until the Retrieval is closed
 				} else if !warned && ctx.Err() == nil {
 					warned = true
 					log.Warn("cannot read the JobManager's address from the storage directory", "error", err)

@@ -117,7 +117,7 @@ func (rm *ResourceManager) Finish(ctx context.Context, outcome driver.Outcome) e
 	if !ok {
 		return nil
 	}
-	rm.stop() //nolint:contextcheck // it does not wait for anything outside
+	rm.stop()
 	adopted, err := rpc.Call(ctx, rm.endpoint, func() (adopted []*taskManager, _ error) {
 		for id, tm := range rm.tms {
 			if isWorkerID(id) && !rm.workers[id] {
