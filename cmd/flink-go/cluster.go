@@ -42,7 +42,8 @@ func newClusterStart(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "start",
 		Short: "Start a JobManager and TaskManagers in the background",
-		Example: "  flink-go cluster start --taskmanagers 2 --slots 4\n  flink-go cluster start --jobmanagers 3     # with high availability\n" +
+		Example: "  flink-go cluster start --taskmanagers 2 --slots 4\n" +
+			"  flink-go cluster start --jobmanagers 3     # with high availability\n" +
 			"  flink-go cluster start -t kubernetes-session",
 		Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

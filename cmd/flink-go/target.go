@@ -21,7 +21,9 @@ import (
 type target string
 
 func targets() []string {
-	return []string{"remote", "per-job", "local", "kubernetes-session", "kubernetes-per-job", "yarn-session", "yarn-per-job"}
+	return []string{
+		"remote", "per-job", "local", "kubernetes-session", "kubernetes-per-job", "yarn-session", "yarn-per-job",
+	}
 }
 
 // engine is what hosts the cluster, "" for the modes that need none.
@@ -41,7 +43,8 @@ func (a *app) targetOf(c *conf.Config) (target, error) {
 	t := target(cmp.Or(a.target, conf.ExecutionTarget.Get(c), "remote"))
 	switch {
 	case !slices.Contains(targets(), string(t)):
-		text := fmt.Sprintf("unknown target %q: want remote, per-job or local, or one of %s", t, strings.Join(targets()[3:], ", "))
+		text := fmt.Sprintf("unknown target %q: want remote, per-job or local, or one of %s",
+			t, strings.Join(targets()[3:], ", "))
 		if best := nearest(string(t), targets()); best != "" {
 			text += fmt.Sprintf("; did you mean %q?", best)
 		}
@@ -60,7 +63,9 @@ func (a *app) launcher(c *conf.Config, t target) (launch.Launcher, error) {
 	if !ok {
 		return launch.Launcher{}, usage("-t %s: this build of flink-go does not support %s", t, t.engine())
 	}
-	return launch.Launcher{Name: t.engine(), Engine: engine, Conf: c, Storage: all.Registry(), Out: &tame{Writer: a.err}}, nil
+	return launch.Launcher{
+		Name: t.engine(), Engine: engine, Conf: c, Storage: all.Registry(), Out: &tame{Writer: a.err},
+	}, nil
 }
 
 // find connects this command to the cluster that its settings name.

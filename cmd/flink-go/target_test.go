@@ -145,7 +145,8 @@ func TestFailedLaunchLeavesNothing(t *testing.T) {
 	check(t.Context(), "run -t kubernetes-per-job /bin/sh", exitFailure, "did not start: the image cannot be pulled")
 
 	e.stuck = &deploy.Status{Message: "no node has room"}
-	check(t.Context(), "cluster start -t kubernetes-session -D cluster.launch-timeout=1s", exitFailure, "no answer within 1s")
+	check(t.Context(), "cluster start -t kubernetes-session -D cluster.launch-timeout=1s",
+		exitFailure, "no answer within 1s")
 	ctx, interrupt := context.WithCancel(t.Context())
 	e.asked = interrupt
 	check(ctx, "cluster start -t kubernetes-session", exitInterrupted, "Waiting for the JobManager: no node has room")

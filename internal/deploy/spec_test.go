@@ -56,7 +56,8 @@ func TestLaunchedClusterIsSecure(t *testing.T) {
 			t.Error(err)
 		}
 		if _, err := certs.Open(certs.Config{
-			Keystore: conf.SSLInternalKeystore.Get(c), Truststore: conf.SSLInternalTruststore.Get(c), Self: certs.Identity{Role: role},
+			Keystore: conf.SSLInternalKeystore.Get(c), Truststore: conf.SSLInternalTruststore.Get(c),
+			Self: certs.Identity{Role: role},
 		}); err != nil {
 			t.Error(err)
 		}
@@ -80,7 +81,8 @@ func TestLaunchedClusterIsSecure(t *testing.T) {
 		}
 	}
 	admin := content(t, client, conf.RestAuthTokenFile)
-	if !bytes.HasPrefix(content(t, jm, conf.RestAuthTokenFile), admin) || bytes.Contains(content(t, tm, conf.RestAuthTokenFile), admin) {
+	if !bytes.HasPrefix(content(t, jm, conf.RestAuthTokenFile), admin) ||
+		bytes.Contains(content(t, tm, conf.RestAuthTokenFile), admin) {
 		t.Error("the client's token must be the JobManager's, and not a TaskManager's")
 	}
 	again := unpack(t, bundles(t).JobManager)
@@ -97,9 +99,11 @@ func TestClientFilesAreShipped(t *testing.T) {
 	if err := os.WriteFile(token, []byte("secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	tm := unpack(t, bundles(t, conf.NettyConnectorRegistryTokenFile.Key+"="+token, conf.KerberosKeytab.Key+"=/mounted/keytab").TaskManager)
+	tm := unpack(t, bundles(t, conf.NettyConnectorRegistryTokenFile.Key+"="+token,
+		conf.KerberosKeytab.Key+"=/mounted/keytab").TaskManager)
 	shipped := conf.NettyConnectorRegistryTokenFile
-	if shipped.Get(tm) == token || string(content(t, tm, shipped)) != "secret" || conf.KerberosKeytab.Get(tm) != "/mounted/keytab" {
+	if shipped.Get(tm) == token || string(content(t, tm, shipped)) != "secret" ||
+		conf.KerberosKeytab.Get(tm) != "/mounted/keytab" {
 		t.Errorf("settings: %v", tm.Settings())
 	}
 }

@@ -259,8 +259,8 @@ func (c *Cluster) awaitJobManager(ctx context.Context) (started bool, err error)
 	}
 }
 
-// Stop ends the cluster and its jobs, and removes all of it but checkpoints and savepoints. An interrupt does not cut it
-// short.
+// Stop ends the cluster and its jobs, and removes all of it but checkpoints and savepoints. An interrupt does not cut
+// it short.
 func (c *Cluster) Stop(ctx context.Context) error {
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), endPatience)
 	defer cancel()

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// tunnel forwards the connections to a loopback port, so that programs reach a cluster like any other. It dials for each
-// connection, and so follows a JobManager that has moved.
+// tunnel forwards the connections to a loopback port, so that programs reach a cluster like any other. It dials for
+// each connection, and so follows a JobManager that has moved.
 type tunnel struct {
 	listener net.Listener
 	cancel   context.CancelFunc

@@ -39,7 +39,8 @@ func home(t *testing.T, scheme storage.Scheme, dir string) *Home {
 
 func tryOpen(t *testing.T, h *Home, address string) (*Member, error) {
 	m, err := Open(t.Context(), Config{
-		Home: h, Lead: &pb.RegistryLead{Member: "jm1", RpcAddress: address}, Contender: idle{}, Log: slog.New(slog.DiscardHandler),
+		Home: h, Lead: &pb.RegistryLead{Member: "jm1", RpcAddress: address},
+		Contender: idle{}, Log: slog.New(slog.DiscardHandler),
 	})
 	if err == nil {
 		t.Cleanup(func() { _ = m.Close() })
@@ -157,13 +158,14 @@ func TestAcknowledgedCommitsSurvive(t *testing.T) {
 		for session := range 5 {
 			var steps atomic.Int64
 			var failing atomic.Bool
-			m := open(t, home(t, storage.Faulty(bucket, func(_ context.Context, _ storage.Op, _ string, data []byte) ([]byte, error) {
+			fault := func(_ context.Context, _ storage.Op, _ string, data []byte) ([]byte, error) {
 				time.Sleep(time.Millisecond)
 				if failing.Load() && steps.Add(1)%7 == 0 {
 					return nil, errors.New("no answer")
 				}
 				return data, nil
-			}), "mem://bucket/ha"), "a:1")
+			}
+			m := open(t, home(t, storage.Faulty(bucket, fault), "mem://bucket/ha"), "a:1")
 			failing.Store(true)
 			for client := range 3 {
 				clients.Go(func() {
@@ -197,7 +199,8 @@ func TestAcknowledgedCommitsSurvive(t *testing.T) {
 func TestRepeatedWriteIsOwn(t *testing.T) {
 	h := home(t, &storage.Memory{}, "mem://bucket/ha")
 	j, content := &journal{folder: h.registry, fences: map[int64]bool{}}, encodeLog(nil)
-	if err := errors.Join(h.registry.Put(t.Context(), name(logPrefix, 1), content), j.append(t.Context(), content, false)); err != nil {
+	err := h.registry.Put(t.Context(), name(logPrefix, 1), content)
+	if err := errors.Join(err, j.append(t.Context(), content, false)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -246,7 +249,8 @@ func TestDamageIsRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 			synctest.Test(t, func(t *testing.T) {
-				if _, err := tryOpen(t, home(t, nil, dir), "b:1"); err == nil || !strings.Contains(err.Error(), "default/registry/") {
+				_, err := tryOpen(t, home(t, nil, dir), "b:1")
+				if err == nil || !strings.Contains(err.Error(), "default/registry/") {
 					t.Errorf("%s %s: %v", what, file, err)
 				}
 			})

@@ -50,7 +50,7 @@ type JobManager struct {
 	inMemory                       bool          // the registry ends with this process
 	joined                         chan struct{} // closed when member is set
 	storage                        *storage.Registry
-	home                           *storedregistry.Home // nil: high-availability.storageDir is unset, or only a shared blob store
+	home                           *storedregistry.Home // in high-availability.storageDir; may be nil
 	openDriver                     OpenDriver
 	probes                         *probes
 	up                             chan struct{} // closed when REST is served
@@ -570,7 +570,9 @@ func hostOf(address string) string {
 }
 
 // startMetrics serves the metrics of this process on an RPC server of their own, which others reach at host.
-func startMetrics(c *conf.Config, bindHost, host string, log *slog.Logger, certificates *certs.Store, registry *metrics.Registry) (*wire.Service, *metrics.QueryService, error) {
+func startMetrics(
+	c *conf.Config, bindHost, host string, log *slog.Logger, certificates *certs.Store, registry *metrics.Registry,
+) (*wire.Service, *metrics.QueryService, error) {
 	l, err := listen(bindHost, conf.MetricsQueryServicePort.Get(c), conf.MetricsQueryServicePort.Key)
 	if err != nil {
 		return nil, nil, err

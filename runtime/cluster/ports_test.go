@@ -31,7 +31,8 @@ func TestOuterPortsAndProbes(t *testing.T) {
 		return resp.StatusCode
 	}
 	behindNAT, err := StartJobManager(load(t, dir, "rest.port=0", fmt.Sprint("jobmanager.rpc.port=", jmOuter),
-		fmt.Sprint("jobmanager.rpc.bind-port=", jmBound), fmt.Sprint("metrics.internal.query-service.port=", metrics)), log, nil, nil)
+		fmt.Sprint("jobmanager.rpc.bind-port=", jmBound),
+		fmt.Sprint("metrics.internal.query-service.port=", metrics)), log, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +67,8 @@ func TestOuterPortsAndProbes(t *testing.T) {
 	}
 
 	defer start(fmt.Sprint("taskmanager.probe.port=", probes)).Close(t.Context())
-	if live, ready := status("/livez"), status("/readyz"); live != http.StatusOK || ready != http.StatusServiceUnavailable {
+	live, ready := status("/livez"), status("/readyz")
+	if live != http.StatusOK || ready != http.StatusServiceUnavailable {
 		t.Errorf("without a JobManager: live %d, ready %d", live, ready)
 	}
 	jm, err := StartJobManager(load(t, dir, "rest.port=0", jmPort), log, nil, nil)

@@ -62,7 +62,9 @@ func StartTaskManager(c *conf.Config, log *slog.Logger) (*TaskManager, error) {
 }
 
 // startTaskManager takes whether the process is the TaskManager's alone.
-func startTaskManager(c *conf.Config, log *slog.Logger, schemes *storage.Registry, ownProcess bool) (*TaskManager, error) {
+func startTaskManager(
+	c *conf.Config, log *slog.Logger, schemes *storage.Registry, ownProcess bool,
+) (*TaskManager, error) {
 	if err := c.CheckListeners(conf.TaskManagerBindHost); err != nil {
 		return nil, err
 	}

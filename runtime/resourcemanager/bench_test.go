@@ -114,10 +114,14 @@ func joinAndLeave(b *testing.B, n int) {
 	}))
 	for i := range n {
 		id := fmt.Sprint("tm", i)
-		out, err := rm.RegisterTaskExecutor(ctx, &pb.RegisterTaskExecutorRequest{ResourceId: id, RpcAddress: "jm", Endpoint: "taskexecutor"})
+		out, err := rm.RegisterTaskExecutor(ctx, &pb.RegisterTaskExecutorRequest{
+			ResourceId: id, RpcAddress: "jm", Endpoint: "taskexecutor",
+		})
 		must(nil, err)
 		report := &pb.SlotReport{Slots: []*pb.SlotStatus{{Slot: &pb.SlotID{ResourceId: id}}}}
-		must(rm.SendSlotReport(ctx, &pb.SendSlotReportRequest{ResourceId: id, InstanceId: out.GetInstanceId(), Report: report}))
+		must(rm.SendSlotReport(ctx, &pb.SendSlotReportRequest{
+			ResourceId: id, InstanceId: out.GetInstanceId(), Report: report,
+		}))
 		<-te.requests
 	}
 	for i := range n {

@@ -117,7 +117,8 @@ func TestNewLeaderAdoptsWorkers(t *testing.T) {
 func TestHangingWorkerIsEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &engine{inherited: []core.ResourceID{"tm-aaaaaa-1"}}
-		c := start(t, resourcemanager.Config{Driver: e, Heartbeat: rpc.HeartbeatConfig{Interval: time.Second, Timeout: 3 * time.Second}})
+		heartbeat := rpc.HeartbeatConfig{Interval: time.Second, Timeout: 3 * time.Second}
+		c := start(t, resourcemanager.Config{Driver: e, Heartbeat: heartbeat})
 		te := c.taskExecutor("tm-aaaaaa-1", 1)
 		te.mu.Lock()
 		te.silent = true
@@ -140,7 +141,8 @@ func TestDriverExplains(t *testing.T) {
 		want := func(part string, fatal bool) {
 			t.Helper()
 			synctest.Wait()
-			if got, isFatal := c.rm.StartProblem(); !strings.Contains(got, part) || (got == "") != (part == "") || isFatal != fatal {
+			got, isFatal := c.rm.StartProblem()
+			if !strings.Contains(got, part) || (got == "") != (part == "") || isFatal != fatal {
 				t.Errorf("problem %q, fatal %v; want %q, %v", got, isFatal, part, fatal)
 			}
 		}

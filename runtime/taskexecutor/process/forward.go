@@ -8,8 +8,8 @@ import (
 // maxLine bounds how much of an unfinished line is held back.
 const maxLine = 64 << 10
 
-// lineWriter passes output on in whole lines, so that the lines of several workers do not mix. Write errors are ignored:
-// the worker's own file has the output too.
+// lineWriter passes output on in whole lines, so that the lines of several workers do not mix. Write errors are
+// ignored: the worker's own file has the output too.
 type lineWriter struct {
 	to   io.Writer // nil: output is not passed on
 	rest []byte
