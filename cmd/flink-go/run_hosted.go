@@ -43,7 +43,7 @@ func (a *app) runHosted(ctx context.Context, c *conf.Config, t target, p *progra
 	}
 	if (err != nil || !detached) && !a.outlivesClient(ctx, ch.job) {
 		if ctx.Err() != nil {
-			_, _ = fmt.Fprintf(a.err, "Removing cluster %s.\n", a.hosted.ID())
+			_, _ = fmt.Fprintf(a.err, "Removing cluster %s, since its job is not running.\n", a.hosted.ID())
 		}
 		if left := a.hosted.Stop(ctx); left != nil {
 			_, _ = fmt.Fprintln(a.err, left)

@@ -33,6 +33,9 @@ func (e *fakeEngine) Close() error                                 { return nil 
 func (e *fakeEngine) ClientBundle(context.Context) ([]byte, error) { return e.client, nil }
 
 func (e *fakeEngine) Deploy(_ context.Context, spec deploy.Spec) (deploy.Cluster, error) {
+	if e.exists {
+		return nil, core.E("deploy", core.AlreadyExists, e.ID(), errors.New("the id is taken"))
+	}
 	b, err := spec.Bundles()
 	if err != nil {
 		return nil, err
@@ -117,6 +120,7 @@ func TestHostedSession(t *testing.T) {
 	e.run(ctx, "list -m host:8081 "+reach, exitUsage, "-m does not go with")
 	e.run(ctx, "cluster start -t kubernetes-per-job", exitUsage, "use -t kubernetes-session")
 	e.run(ctx, "cluster start -t kubernetes-session -D high-availability.storageDir="+storageDir, exitOK, reach)
+	e.run(ctx, "run -t kubernetes-per-job -D kubernetes.cluster-id=orders /bin/sh", exitFailure, "the id is taken")
 	e.run(ctx, "list "+reach, exitOK, "No running jobs")
 	e.run(ctx, "list -D execution.target=kubernetes-session -D kubernetes.cluster-id=orders", exitOK, "No running jobs")
 	e.run(ctx, "cluster status --json "+reach, exitOK, `"orders"`)
@@ -151,6 +155,9 @@ func TestFailedLaunchLeavesNothing(t *testing.T) {
 	e.asked = interrupt
 	check(ctx, "cluster start -t kubernetes-session", exitInterrupted, "Waiting for the JobManager: no node has room")
 
-	e.stuck, e.asked = nil, nil
+	e.stuck, e.asked, e.exists = &deploy.Status{Phase: deploy.Ended}, nil, true // what is left of one is not in the way
+	check(t.Context(), "run -t kubernetes-per-job -D kubernetes.cluster-id=orders /bin/sh", exitFailure, "did not start")
+
+	e.stuck = nil
 	check(t.Context(), "run -d -t kubernetes-per-job /bin/sh -c false", exitFailure, "set high-availability.storageDir")
 }

@@ -70,6 +70,9 @@ func (l Launcher) Start(ctx context.Context, perJob bool, name string) (*Cluster
 		return nil, err
 	}
 	remote, err := target.Deploy(ctx, spec)
+	if core.KindOf(err) == core.AlreadyExists && l.removeFinished(ctx, l.Conf.Settings()[l.Engine.IDKey]) {
+		remote, err = target.Deploy(ctx, spec)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -88,6 +91,49 @@ func (l Launcher) Start(ctx context.Context, perJob bool, name string) (*Cluster
 		_, _ = fmt.Fprintf(l.Out, "warning: jobs will not survive the loss of the JobManager: set %s\n", key)
 	}
 	return c, nil
+}
+
+// removeFinished removes a per-job cluster that outlives its job for a moment, so that the job can resume under the
+// same id right after a stop. It tells whether the id is free.
+func (l Launcher) removeFinished(ctx context.Context, id string) bool {
+	c, err := l.Find(ctx, id)
+	if err != nil {
+		return core.KindOf(err) == core.NotFound
+	}
+	defer func() { _ = c.Close() }() // only the removal counts
+	ask, cancel := context.WithTimeout(ctx, askPatience)
+	defer cancel()
+	for {
+		if status, err := c.status(ask); err == nil && status.Phase == deploy.Ended { // a failed one may have jobs
+			break
+		}
+		finished, err := c.hasFinished(ask)
+		if finished {
+			break
+		}
+		if err == nil || retry.Sleep(ask, poll) != nil { // a JobManager that is ending does not answer
+			return false
+		}
+	}
+	return c.Stop(ctx) == nil
+}
+
+// hasFinished tells whether the cluster ends with its job, and that job has ended.
+func (c *Cluster) hasFinished(ctx context.Context) (bool, error) {
+	client, err := c.client()
+	if err != nil {
+		return false, err
+	}
+	defer client.Close()
+	settings, err := client.JobManagerConfig(ctx)
+	perJob := slices.ContainsFunc(settings, func(e rest.ConfigEntry) bool {
+		return e.Key == conf.ExecutionShutdownOnApplicationFinish.Key && e.Value == "true"
+	})
+	if !perJob {
+		return false, err
+	}
+	jobs, err := client.JobsOverview(ctx)
+	return len(jobs) > 0 && !slices.ContainsFunc(jobs, func(j rest.JobOverview) bool { return !j.State.Terminal() }), err
 }
 
 // Find connects to a cluster, which may have ended.

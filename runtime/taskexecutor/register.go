@@ -182,7 +182,8 @@ func (t *TaskExecutor) rmFailed(err error) {
 				t.cfg.RegistrationTimeout, strings.Join(rm.tried, ", "), err)))
 		return
 	}
-	if rm.failures == 1 || rm.failures%8 == 0 {
+	// The first try is fenced if it was made before the leader was known.
+	if rm.failures == 1 && core.KindOf(err) != core.Fenced || rm.failures%8 == 0 {
 		t.log.Warn("cannot register at the resource manager yet", "tried", strings.Join(rm.tried, ", "), keyCause, err)
 	}
 	session := rm.session
