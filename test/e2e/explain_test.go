@@ -16,13 +16,22 @@ import (
 )
 
 // Explain names the cause that a job was made with, and the vertex that is to blame, not one that suffers from it.
+// These causes are told apart by their use of the CPU, so no other test runs meanwhile.
 func TestExplain(t *testing.T) {
-	c := startSessionWith(t, 4, "metrics.fetcher.update-interval: 500 ms\nrest.flamegraph.refresh-interval: 1 s\ntaskmanager.memory.segment-size: 4 kb\n")
-	causes := []string{"none", "slow-function", "hot-key", "slow-sink", "slow-lookup", "lock-contention", "garbage-collection", "small-buffers", "checkpoint-io", "idle-source", "missing-slots",
-		"late-records", "no-input", "no-output", "watermark-stalled", "growing-lag", "checkpoint-failure"}
-	if only := os.Getenv("FLINKGO_EXPLAIN"); only != "" {
-		causes = strings.Split(only, ",")
-	}
+	explainEach(t, "none", "slow-function", "hot-key", "slow-sink", "slow-lookup", "lock-contention",
+		"garbage-collection", "small-buffers", "checkpoint-io")
+}
+
+// These causes need little CPU, and show only after a wait.
+func TestExplainStalls(t *testing.T) {
+	t.Parallel()
+	explainEach(t, "idle-source", "missing-slots", "late-records", "no-input", "no-output", "watermark-stalled",
+		"growing-lag", "checkpoint-failure")
+}
+
+func explainEach(t *testing.T, causes ...string) {
+	c := startSessionWith(t, 4, "metrics.fetcher.update-interval: 500 ms\nrest.flamegraph.refresh-interval: 1 s\n"+
+		"taskmanager.memory.segment-size: 4 kb\n")
 	for _, cause := range causes {
 		t.Run(cause, func(t *testing.T) {
 			job := c.submit(filepath.Join(binDir, "held"), "-by", cause)
@@ -34,6 +43,7 @@ func TestExplain(t *testing.T) {
 
 // A subscriber without a publisher, a publisher whose subscriber has gone, and a subscriber whose publisher has gone.
 func TestExplainPipeline(t *testing.T) {
+	t.Parallel()
 	c := startSessionWith(t, 4, "nettyconnector.buffer.memory: 1 mb\nnettyconnector.buffer.disk: 1 mb\n"+
 		"execution.checkpointing.interval: 200 ms\n")
 	held := filepath.Join(binDir, "held")
@@ -62,6 +72,7 @@ func TestExplainPipeline(t *testing.T) {
 }
 
 func TestExplainSlotFailure(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
