@@ -30,6 +30,12 @@ func (f *trial) upgrade(ctx context.Context, program []string) error {
 	}
 	f.kills = append(f.kills, time.Now())
 	if err := replace(ctx, program); err != nil {
+		var j jobState
+		// Flink's job is also FINISHED after a stop, so that says nothing about its input.
+		if f.cl.engine == engine && f.cl.get(ctx, "/jobs/"+f.id, &j) == nil && j.State == "FINISHED" {
+			f.kills = f.kills[:len(f.kills)-1]
+			return errFinished
+		}
 		return err
 	}
 	return f.cl.awaitJob(ctx, f.id, time.Minute, func(jobState) bool {
