@@ -25,7 +25,7 @@ export function VersionsView({ id, running }: { id: string; running: boolean }) 
   return (
     <>
       <Problem of={seen.error} />
-      <div class="scroll">
+      <div class="scroll" tabIndex={0}>
         <table>
           <thead>
             <tr><th>Version</th><th>Status</th><th>Binary</th><th>SHA-256</th><th>Deployed</th></tr>
