@@ -57,6 +57,10 @@ type partition struct {
 	offset, end, committed atomic.Int64
 }
 
+// gaugeStride is the number of records after which the gauges see the position. A slow job can take minutes for one
+// chunk, and its lag would seem to grow meanwhile.
+const gaugeStride = 32
+
 // nextRecord returns the next record, or nil and the reason. The record is valid until the next call.
 func (p *partition) nextRecord() (*kgo.Record, stream.Status) {
 	for {
@@ -73,6 +77,9 @@ func (p *partition) nextRecord() (*kgo.Record, stream.Status) {
 		}
 		p.read++
 		p.position.Offset = r.Offset + 1
+		if p.read%gaugeStride == 0 {
+			p.offset.Store(p.position.Offset)
+		}
 		switch {
 		case r.Attrs.IsControl():
 		case r.Value == nil && p.consumer.skippedTombstones != nil:

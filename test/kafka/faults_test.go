@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -43,6 +44,7 @@ type proof struct {
 	broker      server.Server
 	client      *kgo.Client
 	cluster     *machine.Machine
+	program     []string // the counter and its arguments
 	job         string
 	parallelism int
 	partitions  int32 // of the input
@@ -72,7 +74,8 @@ func setting(t *testing.T, name string, otherwise int) int {
 func TestExactlyOnceThroughFaults(t *testing.T) {
 	count, seed := setting(t, "FLINKGO_KAFKA_FAULTS", len(faults)), setting(t, "FLINKGO_KAFKA_SEED", 1)
 	p := &proof{T: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), parallelism: 3, partitions: 2}
-	p.start()
+	p.start(3)
+	p.submit()
 	stopInput := p.produce()
 	p.must(p.cluster.Settle(p.job))
 	var order []int
@@ -117,7 +120,7 @@ func (p *proof) await(what string, ok func(context.Context) bool) {
 	}))
 }
 
-func (p *proof) start() {
+func (p *proof) start(jobManagers int) {
 	p.Cleanup(func() { p.must(p.broker.Stop()) })
 	address := p.broker.Need(p.T)
 	bin, err := filepath.Abs("../../.cache/kafka")
@@ -133,14 +136,19 @@ func (p *proof) start() {
 	p.Cleanup(p.client.Close)
 	p.must(server.CreateTopic(p.Context(), p.client, "in", p.partitions))
 	p.must(server.CreateTopic(p.Context(), p.client, "out", outputPartitions))
-	p.cluster, err = machine.Start(machine.Options{Dir: p.TempDir(), Bin: bin, JobManagers: 3,
+	p.cluster, err = machine.Start(machine.Options{Dir: p.TempDir(), Bin: bin, JobManagers: jobManagers,
 		TaskManagers: taskManagers})
 	if p.cluster != nil {
 		p.Cleanup(p.closeCluster)
 	}
 	p.must(err)
-	p.job, err = p.cluster.Submit(p.Context(), "-p", strconv.Itoa(p.parallelism), filepath.Join(bin, "counter"),
-		address, "in", "out")
+	p.program = []string{filepath.Join(bin, "counter"), address, "in", "out"}
+}
+
+func (p *proof) submit(args ...string) {
+	var err error
+	p.job, err = p.cluster.Submit(p.Context(),
+		slices.Concat([]string{"-p", strconv.Itoa(p.parallelism)}, p.program, args)...)
 	p.must(err)
 }
 
@@ -249,13 +257,22 @@ func (p *proof) committed() (sum int) {
 
 // caughtUp tells whether the source reports a lag, and that is zero.
 func (p *proof) caughtUp(ctx context.Context) bool {
+	lag, ok := p.sourceMetric(ctx, "pendingRecords")
+	return ok && lag == 0
+}
+
+// sourceMetric returns the greatest value of a metric among the source's subtasks.
+func (p *proof) sourceMetric(ctx context.Context, name string) (float64, bool) {
 	var job struct{ Vertices []struct{ ID string } }
-	if p.cluster.Get(ctx, "/jobs/"+p.job, &job) != nil {
-		return false
+	if p.cluster.Get(ctx, "/jobs/"+p.job, &job) != nil || len(job.Vertices) == 0 {
+		return 0, false
 	}
-	var lag []struct{ Max float64 }
-	path := fmt.Sprintf("/jobs/%s/vertices/%s/subtasks/metrics?get=Kafka_in.pendingRecords", p.job, job.Vertices[0].ID)
-	return p.cluster.Get(ctx, path, &lag) == nil && len(lag) == 1 && lag[0].Max == 0
+	var values []struct{ Max float64 }
+	path := fmt.Sprintf("/jobs/%s/vertices/%s/subtasks/metrics?get=Kafka_in.%s", p.job, job.Vertices[0].ID, name)
+	if p.cluster.Get(ctx, path, &values) != nil || len(values) != 1 {
+		return 0, false
+	}
+	return values[0].Max, true
 }
 
 // audit reads the output with Kafka's Java consumer. Each record must be there once, and each key must count up from

@@ -1,6 +1,8 @@
 // Command counter reads a topic and writes each value with the number of its key's records so far, exactly once.
 //
-//	counter BROKER INPUT OUTPUT
+//	counter BROKER INPUT OUTPUT [DELAY]
+//
+// DELAY is a pause after each record that is read.
 package main
 
 import (
@@ -28,6 +30,14 @@ func (c *counter) Process(ctx *stream.Context[string, message], m message) error
 	return nil
 }
 
+func slowed(in *stream.Stream[message], delay string) *stream.Stream[message] {
+	pause, err := time.ParseDuration(delay)
+	if err != nil {
+		panic(err)
+	}
+	return stream.Map(in, func(m message) message { time.Sleep(pause); return m })
+}
+
 func main() {
 	job.Main("counter", func(env *stream.Env) {
 		env.Checkpointing(stream.Every(300 * time.Millisecond))
@@ -39,6 +49,9 @@ func main() {
 			Cluster: cluster, Topic: os.Args[3], ExactlyOnce: true, TransactionalIDPrefix: "counter",
 		}
 		in := stream.From(env, kafka.ReadMessages(source, text, text)).UID("source")
+		if len(os.Args) > 4 {
+			in = slowed(in, os.Args[4])
+		}
 		byKey := stream.KeyBy(in, func(m message) string { return m.Key })
 		counted := stream.Process(byKey, &counter{state.NewValue[int64]("count")}).UID("counter")
 		stream.To(counted, kafka.WriteMessages(sink, text, text)).UID("sink")
