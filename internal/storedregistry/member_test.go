@@ -15,13 +15,18 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/leaktest"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/registry"
 )
 
 var writeFixture = flag.String("write-fixture", "", "write a registry in the current format to this directory")
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(leaktest.Patient(m)) }
 
 type idle struct{}
 

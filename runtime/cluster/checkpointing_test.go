@@ -12,6 +12,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/rpc"
+	"github.com/flink-go/flink-go/runtime/dispatcher"
 	"github.com/flink-go/flink-go/runtime/jobmaster"
 )
 
