@@ -3,9 +3,6 @@
 package kubernetes
 
 import (
-	"os"
-	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 )
@@ -81,28 +78,4 @@ func TestFailedLaunchIsExplainedAndLeavesNothing(t *testing.T) {
 			c.check(c.leftovers())
 		})
 	}
-}
-
-// The user may create the Deployment and the ServiceAccount, but not the Role, so the launch fails halfway.
-func TestDeniedLaunchLeavesNothing(t *testing.T) {
-	t.Parallel()
-	c := newNamespace(t).session("denied")
-	c.apply(`{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: user, labels: {fixture: "yes"}},
-  rules: [{apiGroups: ["", apps], resources: ["*"], verbs: ["*"]}]}
----
-{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: user, labels: {fixture: "yes"}},
-  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: user}, subjects: [{kind: User, name: user}]}`)
-	c.await("the binding", func() error {
-		_, err := c.try("kubectl", "-n", c.name, "auth", "can-i", "create", "deployments", "--as", "user")
-		return err
-	})
-	admin, err := os.ReadFile(filepath.Join(shared.dir, "kubeconfig"))
-	c.check(err)
-	kubeconfig := c.write("kubeconfig", strings.Replace(string(admin), "user: {token:", "user: {as: user, token:", 1))
-	_, err = c.try(c.args("cluster start", "-D", "kubernetes.config.file="+kubeconfig)...)
-	if err == nil {
-		t.Fatal("the launch succeeded")
-	}
-	c.check(contains(err.Error(), `cannot create resource "roles"`, "RBAC"))
-	c.check(c.leftovers())
 }

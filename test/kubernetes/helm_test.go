@@ -49,10 +49,10 @@ func TestHelmApplicationSurvivesRollingRestarts(t *testing.T) {
 	t.Parallel()
 	c := newNamespace(t).session("app")
 	c.provideVolumes(3)
-	c.check(loadImage("counter:1", binary("counter")))
+	c.check(loadCounterImage())
 	values := c.values(3, 1)
-	values["image"] = map[string]string{"ref": "counter:1"}
-	values["application"] = map[string]any{"program": "/opt/flink-go/usrlib/counter", "args": []string{"-out", c.url("out")}}
+	values["image"] = map[string]string{"ref": counterImage}
+	values["application"] = map[string]any{"program": counterInImage, "args": []string{"-out", c.url("out")}}
 	c.install(values)
 	c.awaitTasks("output", 1)
 

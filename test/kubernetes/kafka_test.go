@@ -45,9 +45,11 @@ func TestKafkaToS3(t *testing.T) {
 
 	c.check(build(root + "/examples/lake"))
 	c.kubectl("create", "secret", "generic", "s3", "--from-literal=id=test", "--from-literal=key=testtest")
-	job := c.outcome("run", "-d",
-		"-D", "kubernetes.env.secretKeyRef=env:AWS_ACCESS_KEY_ID,secret:s3,key:id;env:AWS_SECRET_ACCESS_KEY,secret:s3,key:key",
-		binary("lake"), "-brokers", brokers, "-out", c.url("totals")).Job
+	c.configure(map[string]string{
+		"s3.access-key": "", "s3.secret-key": "",
+		"kubernetes.env.secretKeyRef": "env:AWS_ACCESS_KEY_ID,secret:s3,key:id;env:AWS_SECRET_ACCESS_KEY,secret:s3,key:key",
+	})
+	c.flinkGo("run", "-d", binary("lake"), "-brokers", brokers, "-out", c.url("totals"))
 	want := []string{`{"customer":"ada","minute":"2026-01-05T10:00:00Z","cents":1750}`}
 	totals := func() error {
 		if got := slices.Sorted(slices.Values(c.committed("totals"))); !slices.Equal(got, want) {
@@ -56,7 +58,7 @@ func TestKafkaToS3(t *testing.T) {
 		return nil
 	}
 	c.await("the first window", totals)
-	c.flinkGo("stop", "--drain", job)
+	c.flinkGo("stop", "--drain", "order-totals")
 	want = append(want, `{"customer":"bob","minute":"2026-01-05T10:02:00Z","cents":99}`)
 	c.kubectl("delete", "secret", "s3")
 	c.await("the end of the cluster", c.leftovers)

@@ -90,6 +90,10 @@ func build(packages ...string) error {
 
 func binary(name string) string { return filepath.Join(shared.bin, name) }
 
+const counterImage, counterInImage = "counter:1", "/opt/flink-go/usrlib/counter"
+
+var loadCounterImage = sync.OnceValue(func() error { return loadImage(counterImage, binary("counter")) })
+
 // loadImage builds an image as make image does, and gives it to the node. "" is the default name.
 func loadImage(name string, programs ...string) error {
 	archive := binary(name + ".tar")

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,15 +25,16 @@ const patience = 4 * time.Minute
 
 // namespace is where one test runs, as a user with a configuration directory.
 type namespace struct {
-	t    testing.TB
-	name string
-	home string
+	t      testing.TB
+	name   string
+	home   string
+	config map[string]string
 }
 
 func newNamespace(t testing.TB) *namespace {
 	t.Helper()
 	needCluster(t)
-	n := &namespace{t: t, name: "test-" + strings.ToLower(rand.Text()[:8]), home: t.TempDir()}
+	n := &namespace{t: t, name: "test-" + strings.ToLower(rand.Text()[:8]), home: t.TempDir(), config: map[string]string{}}
 	n.apply(`{apiVersion: v1, kind: Namespace,
   metadata: {name: ` + n.name + `, labels: {pod-security.kubernetes.io/enforce: restricted}}}
 ---
@@ -50,8 +52,15 @@ func newNamespace(t testing.TB) *namespace {
 	for _, role := range []string{"jobmanager", "taskmanager"} { // all tests fit on a node of two cores
 		config["kubernetes."+role+".cpu.amount"], config["kubernetes."+role+".cpu.limit-factor"] = "0.02", "100"
 	}
-	n.write("config.yaml", n.json(config))
+	n.configure(config)
 	return n
+}
+
+// configure changes the user's configuration. An empty value removes a key.
+func (n *namespace) configure(settings map[string]string) {
+	maps.Copy(n.config, settings)
+	maps.DeleteFunc(n.config, func(_, value string) bool { return value == "" })
+	n.write("config.yaml", n.json(n.config))
 }
 
 // commonConfig names the S3 server, and lets a busy machine take its time.
@@ -93,7 +102,8 @@ func (n *namespace) check(err error) {
 
 // command prepares a client in the cluster's network. It inherits no credentials from this machine.
 func (n *namespace) command(ctx context.Context, args ...string) *exec.Cmd {
-	environ := []string{"exec", "env", "HOME=" + n.home, "FLINK_CONF_DIR=" + n.home, "AWS_EC2_METADATA_DISABLED=true"}
+	environ := []string{"exec", "env", "HOME=" + n.home, "FLINK_CONF_DIR=" + n.home,
+		"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=testtest"}
 	cmd := exec.CommandContext(ctx, script, append(environ, args...)...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "SERVERS_DIR=" + filepath.Dir(filepath.Dir(shared.dir))}
 	cmd.WaitDelay = 10 * time.Second

@@ -49,6 +49,7 @@ func TestPerJobClusterIsExactlyOnce(t *testing.T) {
 func TestSessionCluster(t *testing.T) {
 	t.Parallel()
 	c := newNamespace(t).session("shared")
+	c.configure(map[string]string{"kubernetes.config.file": c.grant(launchRules + rbacRule + forwardRule)})
 	c.apply(`{apiVersion: v1, kind: Secret, metadata: {name: words, labels: {fixture: "yes"}}, stringData: {hello: $(HOME)-salut}}`)
 	template := c.write("pod.yaml", `{apiVersion: v1, kind: Pod, metadata: {labels: {team: data}}}`)
 	c.flinkGo("cluster start", "-D", "kubernetes.pod-template-file.taskmanager="+template,
