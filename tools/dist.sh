@@ -26,6 +26,7 @@ for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64};
   # Modules that `flink-go init` creates build against src, so they need no published version.
   git ls-files -z | tar -c --null -T - -f - | tar -x -f - -C "$root/src"
   cp -R LICENSE README.md CHANGELOG.md docs deploy "$root"
+  sed "s/^appVersion: .*/appVersion: $version/" deploy/helm/flink-go/Chart.yaml >"$root/deploy/helm/flink-go/Chart.yaml"
   cp conf/flink-conf.yaml "$root/conf"
   tar -czf "$dist/$name.tar.gz" -C "$stage" "$name"
   rm -rf "$root"

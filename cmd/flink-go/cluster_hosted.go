@@ -99,6 +99,9 @@ func (a *app) hostedStop(ctx context.Context, t target, savepoint bool, director
 	}
 	var jobs []endedJob
 	if err == nil {
+		if err := a.hosted.CheckStoppable(); err != nil {
+			return err
+		}
 		if c, err = a.config(); err != nil {
 			return err
 		}

@@ -47,7 +47,8 @@ func build(env *stream.Env) {
 	env.Checkpointing(stream.Every(5 * time.Second))
 	source := kafka.SourceConfig{Cluster: kafka.Cluster{Brokers: strings.Split(*brokers, ",")}, Topics: []string{*in}}
 	orders := stream.From(env, kafka.Read(source, json.Format[order]())).UID("orders")
-	timed := stream.EventTime(orders, stream.Timestamps(func(o order) time.Time { return o.Time }).OutOfOrder(5*time.Second))
+	timed := stream.EventTime(orders,
+		stream.Timestamps(func(o order) time.Time { return o.Time }).OutOfOrder(5*time.Second))
 
 	byCustomer := stream.KeyBy(timed, func(o order) string { return o.Customer })
 	sums := window.Sums(byCustomer, window.Tumbling(time.Minute), func(o order) int64 { return o.Cents }).UID("sums")

@@ -61,6 +61,12 @@ type Cluster interface {
 	Close() error
 }
 
+// Managed is a Cluster that may belong to another tool, such as Helm.
+type Managed interface {
+	// CheckDeletable returns an error that names that tool, if there is one.
+	CheckDeletable() error
+}
+
 // Phase is a step in the life of a cluster.
 type Phase int
 

@@ -155,8 +155,9 @@ func (c *client) remove(ctx context.Context, k kind, name string, uid types.UID)
 	return err
 }
 
-// watchPods reports the changes after the resource version of a list. It returns nil when the server ends the watch.
-func (c *client) watchPods(ctx context.Context, selector, since string, changed func(pod *corev1.Pod, gone bool)) error {
+// watchPods reports each pod that changes after the resource version of a list, and whether it is gone. It returns nil
+// when the server ends the watch.
+func (c *client) watchPods(ctx context.Context, selector, since string, changed func(*corev1.Pod, bool)) error {
 	ctx, cancel := context.WithTimeout(ctx, watchTimeout+requestTimeout)
 	defer cancel()
 	stream, err := c.request(http.MethodGet, pods).Param("labelSelector", selector).Param("watch", "true").

@@ -38,7 +38,8 @@ func (c *cluster) ID() string { return string(c.id) }
 // Settings implements deploy.Cluster.
 func (c *cluster) Settings() map[string]string {
 	settings := map[string]string{}
-	for _, option := range []conf.Option[string]{conf.KubernetesNamespace, conf.KubernetesContext, conf.KubernetesConfigFile} {
+	options := []conf.Option[string]{conf.KubernetesNamespace, conf.KubernetesContext, conf.KubernetesConfigFile}
+	for _, option := range options {
 		if value := option.Get(c.conf); value != "" {
 			settings[option.Key] = value
 		}
@@ -132,7 +133,12 @@ func (c *cluster) Status(ctx context.Context) (deploy.Status, error) {
 	case len(all) == 0:
 		why, fatal = refusal(&deployment)
 	case mainStatus(&all[0]).State.Running != nil:
-		return deploy.Status{Phase: deploy.Running}, nil
+		last := mainStatus(&all[0]).LastTerminationState.Terminated
+		if last == nil || c.answered.Load() {
+			return deploy.Status{Phase: deploy.Running}, nil
+		}
+		// The first restart is too quick for a poll to see the container stopped.
+		why, fatal = "the JobManager has stopped: "+describeEnd(&all[0], jobManager, last), true
 	default:
 		why, fatal = c.notRunning(ctx, &all[0])
 	}
@@ -146,7 +152,8 @@ func (c *cluster) Status(ctx context.Context) (deploy.Status, error) {
 func refusal(d *appsv1.Deployment) (why string, fatal bool) {
 	for _, c := range d.Status.Conditions {
 		if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
-			return "the JobManager's pod was refused: " + c.Message + remedyFor(c.Message), !strings.Contains(c.Message, quotaPending)
+			why = "the JobManager's pod was refused: " + c.Message + remedyFor(c.Message)
+			return why, !strings.Contains(c.Message, quotaPending)
 		}
 	}
 	return "", false
@@ -159,20 +166,28 @@ func (c *cluster) notRunning(ctx context.Context, pod *corev1.Pod) (why string, 
 	if why, fatal := stuck(pod, jobManager); why != "" {
 		return why, fatal
 	}
-	// Trouble with volumes or the network shows only in events. They are a hint, so the user need not be allowed to read them.
+	// Trouble with volumes or the network shows only in events. The user need not be allowed to read them.
 	warnings, _ := c.api.warnings(ctx, pod.UID)
 	for _, event := range slices.Backward(warnings) {
-		if event.Reason == "FailedMount" || event.Reason == "FailedAttachVolume" || event.Reason == "FailedCreatePodSandBox" {
+		if slices.Contains([]string{"FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox"}, event.Reason) {
 			return fmt.Sprintf("the JobManager's pod is waiting: %s: %s", event.Reason, event.Message), false
 		}
 	}
 	return "", false
 }
 
+// CheckDeletable implements deploy.Managed.
+func (c *cluster) CheckDeletable() error {
+	if !c.helm {
+		return nil
+	}
+	return core.E("stop cluster", core.Conflict, string(c.id), errors.New("it is a Helm release: use helm uninstall"))
+}
+
 // Delete implements deploy.Cluster.
 func (c *cluster) Delete(ctx context.Context) error {
-	if c.helm {
-		return core.E("delete cluster", core.Conflict, string(c.id), errors.New("it is a Helm release: use helm uninstall"))
+	if err := c.CheckDeletable(); err != nil {
+		return err
 	}
 	if c.uid != "" {
 		if err := c.api.remove(ctx, deployments, string(c.id), c.uid); err != nil {

@@ -56,7 +56,7 @@ type worker struct {
 func openDriver(ctx context.Context, cfg deploy.DriverConfig) (driver.Durable, error) {
 	b, err := os.ReadFile(launchDir + "/" + podFile)
 	if err != nil {
-		return nil, fmt.Errorf("%s: kubernetes needs a cluster that was launched with -t kubernetes-session or kubernetes-per-job: %w",
+		return nil, fmt.Errorf("%s: kubernetes needs a cluster that the CLI has launched: %w",
 			conf.ResourceManagerDriver.Key, err)
 	}
 	var template corev1.Pod

@@ -179,7 +179,8 @@ func TestAPICallsGrowLinearly(t *testing.T) {
 	}
 	f.awaitPods(t)
 	if len(reported) != workers || f.calls != 1+2*workers {
-		t.Errorf("%d ends were reported after %d calls, want %d after one list and two calls each", len(reported), f.calls, workers)
+		t.Errorf("%d ends were reported after %d calls, want %d after one list and two calls each",
+			len(reported), f.calls, workers)
 	}
 }
 

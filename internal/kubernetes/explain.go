@@ -99,14 +99,19 @@ func ended(pod *corev1.Pod, r role) string {
 		}
 	}
 	switch exit := lastExit(mainStatus(pod)); {
-	case exit != nil && exit.Reason == "OOMKilled":
-		return fmt.Sprintf("pod %s was OOMKilled; raise %s", pod.Name, r.memory.Key)
 	case exit != nil:
-		return fmt.Sprintf("pod %s %s", pod.Name, describeExit(exit))
+		return describeEnd(pod, r, exit)
 	case pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded:
 		return fmt.Sprintf("pod %s has ended", pod.Name)
 	}
 	return ""
+}
+
+func describeEnd(pod *corev1.Pod, r role, exit *corev1.ContainerStateTerminated) string {
+	if exit.Reason == "OOMKilled" {
+		return fmt.Sprintf("pod %s was OOMKilled; raise %s", pod.Name, r.memory.Key)
+	}
+	return fmt.Sprintf("pod %s %s", pod.Name, describeExit(exit))
 }
 
 func mainStatus(pod *corev1.Pod) corev1.ContainerStatus {
@@ -135,8 +140,8 @@ func describeExit(exit *corev1.ContainerStateTerminated) string {
 	text := fmt.Sprintf("exited with code %d", exit.ExitCode)
 	if log := strings.TrimSpace(exit.Message); log != "" {
 		lines := strings.Split(log, "\n")
-		from := len(lines) - 1
-		for from > max(0, len(lines)-lastLines) && !strings.HasPrefix(lines[from-1], "time=") { // log records repeat the error
+		from := len(lines) - 1 // log records before the last line only repeat the error
+		for from > max(0, len(lines)-lastLines) && !strings.HasPrefix(lines[from-1], "time=") {
 			from--
 		}
 		text += ": " + clip.Text(strings.Join(lines[from:], "\n"), 2048)

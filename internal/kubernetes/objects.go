@@ -136,7 +136,8 @@ func (l *launch) settings(given map[string]string, namespace string) (map[string
 		conf.JobManagerProbePort.Key:  strconv.Itoa(probePort),
 		conf.TaskManagerProbePort.Key: strconv.Itoa(probePort),
 	})
-	delete(settings, taskManager.memory.Key) // it is the container's limit, from which the TaskManager derives its budget
+	// It is the container's limit, from which the TaskManager derives its budget.
+	delete(settings, taskManager.memory.Key)
 	variables, err := secretVariables(l.conf)
 	if err != nil || len(variables) == 0 {
 		return settings, err
@@ -151,7 +152,9 @@ func (l *launch) settings(given map[string]string, namespace string) (map[string
 
 // owned returns the other objects, once the Deployment has been created and has a UID.
 func (l *launch) owned() (map[part]metav1.Object, error) {
-	owner := []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "Deployment", Name: string(l.id), UID: l.deployment.UID}}
+	owner := []metav1.OwnerReference{
+		{APIVersion: "apps/v1", Kind: "Deployment", Name: string(l.id), UID: l.deployment.UID},
+	}
 	meta := func(p part) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Name: l.id.name(p.suffix), Labels: l.id.labels(""), OwnerReferences: owner}
 	}
@@ -190,12 +193,17 @@ func (l *launch) owned() (map[part]metav1.Object, error) {
 	objects[account] = &corev1.ServiceAccount{ObjectMeta: meta(account)}
 	objects[accountRole] = &rbacv1.Role{ObjectMeta: meta(accountRole), Rules: []rbacv1.PolicyRule{
 		{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"create", "delete", "list", "watch"}},
-		{APIGroups: []string{"apps"}, Resources: []string{"deployments"}, ResourceNames: []string{string(l.id)}, Verbs: []string{"delete"}},
+		{
+			APIGroups: []string{"apps"}, Resources: []string{"deployments"}, Verbs: []string{"delete"},
+			ResourceNames: []string{string(l.id)},
+		},
 	}}
 	objects[accountBinding] = &rbacv1.RoleBinding{
 		ObjectMeta: meta(accountBinding),
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: l.id.name(accountRole.suffix)},
-		Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: l.id.name(account.suffix), Namespace: l.deployment.Namespace}},
+		Subjects: []rbacv1.Subject{
+			{Kind: rbacv1.ServiceAccountKind, Name: l.id.name(account.suffix), Namespace: l.deployment.Namespace},
+		},
 	}
 	return objects, nil
 }

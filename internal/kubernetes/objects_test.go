@@ -20,7 +20,8 @@ func launchOf(t *testing.T, template string, settings map[string]string) (*launc
 	if err := os.WriteFile(path, []byte(template), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := configOf(t, merged(map[string]string{"kubernetes.cluster-id": "c", "kubernetes.pod-template-file.default": path}, settings))
+	base := map[string]string{"kubernetes.cluster-id": "c", "kubernetes.pod-template-file.default": path}
+	c := configOf(t, merged(base, settings))
 	return newLaunch(c, deploy.NewSpec(c, "kubernetes", true), "ns", "stock")
 }
 
@@ -48,7 +49,8 @@ spec:
 				"kubernetes.container.image.ref": "chosen", "taskmanager.memory.process.size": "600m",
 				"kubernetes.taskmanager.cpu.amount": "0.25", "kubernetes.taskmanager.cpu.limit-factor": "3",
 			},
-			"chosen", `{"limits":{"cpu":"750m","memory":"600Mi","nvidia.com/gpu":"1"},"requests":{"cpu":"250m","memory":"600Mi"}}`,
+			"chosen",
+			`{"limits":{"cpu":"750m","memory":"600Mi","nvidia.com/gpu":"1"},"requests":{"cpu":"250m","memory":"600Mi"}}`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,7 +99,8 @@ func TestEverythingIsOwnedAndSecretsStayInSecrets(t *testing.T) {
 	public := []any{l.deployment}
 	objects[part{kind: pods}] = l.taskManager
 	for p, object := range objects {
-		if owners := object.GetOwnerReferences(); len(owners) != 1 || owners[0].UID != "owner" || !l.id.marks(object.GetLabels()) {
+		owners := object.GetOwnerReferences()
+		if len(owners) != 1 || owners[0].UID != "owner" || !l.id.marks(object.GetLabels()) {
 			t.Errorf("%v has the owners %v and the labels %v", p, owners, object.GetLabels())
 		}
 		if p.kind != secrets {
@@ -107,9 +110,8 @@ func TestEverythingIsOwnedAndSecretsStayInSecrets(t *testing.T) {
 	if b, _ := json.Marshal(public); strings.Contains(string(b), "hunter2") {
 		t.Errorf("a secret is in %s", b)
 	}
-	if *l.taskManager.Spec.AutomountServiceAccountToken || slices.ContainsFunc(l.taskManager.Spec.Volumes, func(v corev1.Volume) bool {
-		return v.Secret != nil && v.Secret.SecretName != "c-taskmanager"
-	}) {
+	foreign := func(v corev1.Volume) bool { return v.Secret != nil && v.Secret.SecretName != "c-taskmanager" }
+	if *l.taskManager.Spec.AutomountServiceAccountToken || slices.ContainsFunc(l.taskManager.Spec.Volumes, foreign) {
 		t.Errorf("jobs can read credentials that are not their TaskManager's: %+v", l.taskManager.Spec)
 	}
 }

@@ -72,7 +72,8 @@ func jobManagerPod(c *conf.Config, id clusterID, image string) (*corev1.Pod, err
 	}
 	pod.Spec.RestartPolicy = corev1.RestartPolicyAlways
 	pod.Spec.AutomountServiceAccountToken = cmp.Or(pod.Spec.AutomountServiceAccountToken, new(true))
-	main.Args = append(main.Args, define(conf.JobManagerRPCAddress.Key, podIPSymbol), define(conf.RestAddress.Key, podIPSymbol))
+	main.Args = append(main.Args,
+		define(conf.JobManagerRPCAddress.Key, podIPSymbol), define(conf.RestAddress.Key, podIPSymbol))
 	main.Ports = append(main.Ports, corev1.ContainerPort{Name: "rest", ContainerPort: restPort})
 	// In the pod itself, the values would be readable by more people, and $(NAME) in them would be expanded.
 	for _, name := range slices.Sorted(maps.Keys(conf.ContainerizedMasterEnv.Get(c))) {

@@ -103,7 +103,8 @@ func (t *target) identify(ctx context.Context, c *cluster) error {
 	}
 	switch {
 	case core.KindOf(err) == core.NotFound:
-		return core.E("find cluster", core.NotFound, string(c.id), fmt.Errorf("there is none in namespace %s", t.api.namespace))
+		return core.E("find cluster", core.NotFound, string(c.id),
+			fmt.Errorf("there is none in namespace %s", t.api.namespace))
 	case err != nil:
 		return fmt.Errorf("find cluster %s: %w", c.id, err)
 	case !c.id.marks(object.Labels):

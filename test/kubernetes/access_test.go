@@ -30,7 +30,8 @@ func (n *namespace) grant(rules string) string {
 {apiVersion: rbac.authorization.k8s.io/v1, kind: Role, ` + metadata + `, rules: [` + rules + `]}
 ---
 {apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, ` + metadata + `,
-  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: user}, subjects: [{kind: ServiceAccount, name: user}]}`)
+  roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: user},
+  subjects: [{kind: ServiceAccount, name: user}]}`)
 	user := "system:serviceaccount:" + n.name + ":user"
 	n.await("the binding", func() error {
 		_, err := n.try("kubectl", "-n", n.name, "auth", "can-i", "create", "deployments", "--as", user)
@@ -56,12 +57,16 @@ func TestClientInAPod(t *testing.T) {
 	n.grant(launchRules + rbacRule)
 	n.check(loadCounterImage())
 	n.apply(`{apiVersion: v1, kind: Pod, metadata: {name: client, labels: {fixture: "yes"}}, spec: {
-  serviceAccountName: user, restartPolicy: Never, securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}},
+  serviceAccountName: user, restartPolicy: Never,
+  securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}},
   containers: [{name: client, image: "` + counterImage + `",
     securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}},
-    args: [run, -t, kubernetes-per-job, -D, kubernetes.jobmanager.cpu=0.02, -D, kubernetes.jobmanager.cpu.limit-factor=100,
-      -D, kubernetes.taskmanager.cpu=0.02, -D, kubernetes.taskmanager.cpu.limit-factor=100, ` + counterInImage + `, -count, "3"]}]}}`)
-	n.kubectl("wait", "pod/client", "--for=jsonpath={.status.containerStatuses[0].state.terminated}", "--timeout", patience.String())
+    args: [run, -t, kubernetes-per-job,
+      -D, kubernetes.jobmanager.cpu=0.02, -D, kubernetes.jobmanager.cpu.limit-factor=100,
+      -D, kubernetes.taskmanager.cpu=0.02, -D, kubernetes.taskmanager.cpu.limit-factor=100,
+      ` + counterInImage + `, -count, "3"]}]}}`)
+	n.kubectl("wait", "pod/client", "--for=jsonpath={.status.containerStatuses[0].state.terminated}",
+		"--timeout", patience.String())
 	logs := n.kubectl("logs", "client")
 	n.check(contains(n.kubectl("get", "pod/client", "-o", "jsonpath={.status.phase}")+" "+logs, "Succeeded ", "record 2 "))
 	n.check(n.leftovers())

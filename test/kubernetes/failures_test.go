@@ -28,19 +28,26 @@ func TestFailedLaunchIsExplainedAndLeavesNothing(t *testing.T) {
 		"unschedulable": {
 			define: "jobmanager.memory.process.size=64t", want: []string{"unschedulable", "Insufficient memory"}, waits: true,
 		},
-		"RBAC":           {define: "kubernetes.jobmanager.service-account=default", want: []string{`cannot list resource "pods"`, "RBAC"}},
-		"missing Secret": {define: "kubernetes.secrets=absent:/absent", want: []string{`secret "absent" not found`}, waits: true},
+		"RBAC": {
+			define: "kubernetes.jobmanager.service-account=default", want: []string{`cannot list resource "pods"`, "RBAC"},
+		},
+		"missing Secret": {
+			define: "kubernetes.secrets=absent:/absent", want: []string{`secret "absent" not found`}, waits: true,
+		},
 		"TaskManager image": {
 			template: `{spec: {containers: [{name: flink-main-container, image: "` + missing + `"}]}}`,
 			want:     []string{"TaskManager's image " + missing + " cannot be pulled"},
 		},
-		"TaskManager quota":        {manifest: quota("pods: 1"), want: []string{"TaskManager", "exceeded quota: small"}, waits: true},
+		"TaskManager quota": {
+			manifest: quota("pods: 1"), want: []string{"TaskManager", "exceeded quota: small"}, waits: true,
+		},
 		"TaskManager Pod Security": {template: `{spec: {hostPID: true}}`, want: []string{"violates PodSecurity"}},
 		"TaskManager OOMKilled": {
 			// The job's binary does not fit into this /tmp and the container's memory together.
 			template: `{spec: {volumes: [{name: ram, emptyDir: {medium: Memory}}],
   containers: [{name: flink-main-container, volumeMounts: [{name: ram, mountPath: /tmp}]}]}}`,
-			define: "taskmanager.memory.process.size=40m", want: []string{"OOMKilled", "taskmanager.memory.process.size"}, restarts: true,
+			define: "taskmanager.memory.process.size=40m",
+			want:   []string{"OOMKilled", "taskmanager.memory.process.size"}, restarts: true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

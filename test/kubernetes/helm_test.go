@@ -15,8 +15,10 @@ import (
 func (n *namespace) values(jobManagers, taskManagers int) map[string]any {
 	small := map[string]any{"requests": map[string]string{"cpu": "20m", "memory": "64Mi"}}
 	return map[string]any{
-		"config":      n.commonConfig(),
-		"jobManager":  map[string]any{"replicas": jobManagers, "resources": small, "storage": map[string]string{"className": n.name}},
+		"config": n.commonConfig(),
+		"jobManager": map[string]any{
+			"replicas": jobManagers, "resources": small, "storage": map[string]string{"className": n.name},
+		},
 		"taskManager": map[string]any{"replicas": taskManagers, "resources": small},
 	}
 }
@@ -30,7 +32,8 @@ func (n *namespace) provideVolumes(count int) {
 		dir := filepath.Join(shared.dir, "volumes", name)
 		n.check(os.MkdirAll(dir, 0o700))
 		manifest += fmt.Sprintf(`{apiVersion: v1, kind: PersistentVolume, metadata: {name: %s}, spec: {
-  storageClassName: %s, capacity: {storage: 2Gi}, accessModes: [ReadWriteOnce], local: {path: %q}, nodeAffinity: {required: {
+  storageClassName: %s, capacity: {storage: 2Gi}, accessModes: [ReadWriteOnce], local: {path: %q},
+  nodeAffinity: {required: {
     nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]}]}}}}
 ---
 `, name, n.name, dir)
@@ -41,7 +44,8 @@ func (n *namespace) provideVolumes(count int) {
 // install installs or upgrades the chart, and waits for its JobManagers.
 func (c cluster) install(values map[string]any) {
 	c.t.Helper()
-	c.run("helm", "upgrade", "--install", "-n", c.name, "-f", c.write("values.json", c.json(values)), c.id, root+"/deploy/helm/flink-go")
+	c.run("helm", "upgrade", "--install", "-n", c.name, "-f", c.write("values.json", c.json(values)),
+		c.id, root+"/deploy/helm/flink-go")
 	c.kubectl("rollout", "status", "statefulset/"+c.id+"-jobmanager", "--timeout", patience.String())
 }
 
@@ -63,6 +67,8 @@ func TestHelmApplicationSurvivesRollingRestarts(t *testing.T) {
 	if c.kubectl("get", "pods", "-l", c.selector("jobmanager"), "-o", "jsonpath={.items[0].metadata.uid}") == before {
 		t.Fatal("the upgrade did not restart the JobManagers")
 	}
+	_, err := c.try(c.args("cluster stop")...)
+	c.check(contains(fmt.Sprint(err), "use helm uninstall"))
 	var list struct{ Jobs []struct{ JID string } }
 	c.await("a list of the jobs", func() error {
 		out, err := c.try(c.args("list", "-a", "--json")...)
@@ -94,7 +100,8 @@ func TestPipelineBetweenPerJobClusters(t *testing.T) {
 	n.session("registry").install(n.values(1, 0))
 	run := func(id string, args ...string) *process {
 		return n.start(n.perJob(id).args("run", append([]string{
-			"-D", "nettyconnector.registerserver.address=registry-rest:8081", "-D", "kubernetes.secrets=registry-client:/registry",
+			"-D", "nettyconnector.registerserver.address=registry-rest:8081",
+			"-D", "kubernetes.secrets=registry-client:/registry",
 			"-D", "nettyconnector.registerserver.token-file=/registry/rest.token",
 			"-D", "nettyconnector.registerserver.truststore=/registry/ca.pem", binary("counter"),
 		}, args...)...)...)

@@ -32,10 +32,12 @@ func TestKafkaToS3(t *testing.T) {
 		prereq.Missing(t, err.Error())
 	}
 	c.check(err)
-	c.run(kafka("java", "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", brokers, "--create", "--topic", "orders")...)
+	c.run(kafka("java", "org.apache.kafka.tools.TopicCommand",
+		"--bootstrap-server", brokers, "--create", "--topic", "orders")...)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	producer := c.command(ctx, kafka("java", "org.apache.kafka.tools.ConsoleProducer", "--bootstrap-server", brokers, "--topic", "orders")...)
+	producer := c.command(ctx, kafka("java", "org.apache.kafka.tools.ConsoleProducer",
+		"--bootstrap-server", brokers, "--topic", "orders")...)
 	producer.Stdin = strings.NewReader(`{"customer":"ada","cents":1250,"time":"2026-01-05T10:00:07Z"}
 {"customer":"ada","cents":500,"time":"2026-01-05T10:00:42Z"}
 {"customer":"bob","cents":99,"time":"2026-01-05T10:02:00Z"}

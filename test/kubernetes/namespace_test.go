@@ -134,7 +134,9 @@ func (n *namespace) apply(manifest string) {
 }
 
 func (n *namespace) describe() {
-	for _, args := range []string{"get all -o wide", "get events", "logs -l type=flink-go --prefix --tail 80 --ignore-errors"} {
+	for _, args := range []string{
+		"get all -o wide", "get events", "logs -l type=flink-go --prefix --tail 80 --ignore-errors",
+	} {
 		out, err := n.try(slices.Concat([]string{"kubectl", "-n", n.name}, strings.Fields(args))...)
 		n.t.Logf("kubectl %s: %v\n%s", args, err, out)
 	}

@@ -50,7 +50,8 @@ func TestSessionCluster(t *testing.T) {
 	t.Parallel()
 	c := newNamespace(t).session("shared")
 	c.configure(map[string]string{"kubernetes.config.file": c.grant(launchRules + rbacRule + forwardRule)})
-	c.apply(`{apiVersion: v1, kind: Secret, metadata: {name: words, labels: {fixture: "yes"}}, stringData: {hello: $(HOME)-salut}}`)
+	c.apply(`{apiVersion: v1, kind: Secret, metadata: {name: words, labels: {fixture: "yes"}},
+  stringData: {hello: $(HOME)-salut}}`)
 	template := c.write("pod.yaml", `{apiVersion: v1, kind: Pod, metadata: {labels: {team: data}}}`)
 	c.flinkGo("cluster start", "-D", "kubernetes.pod-template-file.taskmanager="+template,
 		"-D", "kubernetes.env.secretKeyRef=env:GREETING,secret:words,key:hello", "-D", "kubernetes.secrets=words:/words",
@@ -61,7 +62,8 @@ func TestSessionCluster(t *testing.T) {
 	_, err := c.try(c.args("cluster start")...)
 	c.check(contains(fmt.Sprint(err), "already exists"))
 
-	job := c.outcome("run", "-d", "-D", "execution.checkpointing.externalized-checkpoint-retention=RETAIN_ON_CANCELLATION",
+	job := c.outcome("run", "-d",
+		"-D", "execution.checkpointing.externalized-checkpoint-retention=RETAIN_ON_CANCELLATION",
 		binary("counter")).Job
 	c.await("output in kubectl logs", func() error {
 		logs, _ := c.try("kubectl", "-n", c.name, "logs", "-l", "team=data", "--tail=-1")
@@ -89,7 +91,8 @@ func TestSessionCluster(t *testing.T) {
 	})
 	c.flinkGo("cluster stop")
 	c.check(c.leftovers())
-	if kept := c.files("checkpoints/" + job); !slices.ContainsFunc(kept, func(f string) bool { return filepath.Base(f) == "_metadata" }) {
+	kept := c.files("checkpoints/" + job)
+	if !slices.ContainsFunc(kept, func(f string) bool { return filepath.Base(f) == "_metadata" }) {
 		t.Errorf("the retained checkpoint is gone; there are only %v", kept)
 	}
 	_, err = c.try(c.args("list")...)

@@ -48,7 +48,8 @@ func main() {
 	flag.Parse()
 	o.programs = flag.Args()
 	if slices.Contains([]string{o.tag, o.out, o.binary, o.roots, o.zones}, "") {
-		fmt.Fprintln(os.Stderr, "usage: image -tag NAME:TAG -o FILE -binary FILE -zoneinfo FILE [-ca-certificates FILE] [PROGRAM...]")
+		fmt.Fprintln(os.Stderr,
+			"usage: image -tag NAME:TAG -o FILE -binary FILE -zoneinfo FILE [-ca-certificates FILE] [PROGRAM...]")
 		os.Exit(2)
 	}
 	if err := write(o); err != nil {
@@ -59,7 +60,9 @@ func main() {
 
 // systemRoots finds this machine's CA bundle, or returns "".
 func systemRoots() string {
-	for _, bundle := range []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"} {
+	for _, bundle := range []string{
+		"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem",
+	} {
 		if _, err := os.Stat(bundle); err == nil {
 			return bundle
 		}

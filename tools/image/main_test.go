@@ -47,7 +47,8 @@ func optionsWith(t *testing.T, program string) options {
 	must(t, w.Close())
 	return options{
 		tag: "example.com/flink-go:1", out: filepath.Join(t.TempDir(), "image.tar"), programs: []string{program},
-		binary: executable(t, elf.EM_AARCH64, elf.PT_LOAD), roots: fileOf(t, "roots", nil), zones: fileOf(t, "zones", zones.Bytes()),
+		binary: executable(t, elf.EM_AARCH64, elf.PT_LOAD),
+		roots:  fileOf(t, "roots", nil), zones: fileOf(t, "zones", zones.Bytes()),
 	}
 }
 

@@ -7,6 +7,9 @@
 {{- if not (has $replicas (list 1 3)) }}
   {{- fail "jobManager.replicas must be 1 or 3" }}
 {{- end }}
+{{- if eq (get .Values.config "execution.shutdown-on-application-finish" | toString | lower) "true" }}
+  {{- fail "execution.shutdown-on-application-finish is not supported: the restarted JobManager would run the job again" }}
+{{- end }}
 {{- with lookup "v1" "Secret" .Release.Namespace (print .Release.Name "-config") }}
   {{- if ne (index .data "jobmanagers" | b64dec | int) $replicas }}
     {{- fail "jobManager.replicas cannot change: stop the jobs with savepoints and install a new release" }}
