@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -294,13 +295,29 @@ func TestAlignmentPausesAPartitionOnly(t *testing.T) {
 	b := newBroker(t)
 	topic, now := b.topic(2), time.Now().UnixMilli()
 	b.put(at(topic, 0, now, "slow"), at(topic, 1, now+time.Minute.Milliseconds(), "fast"))
+	source := Read(SourceConfig{Cluster: b.Cluster, Topics: []string{topic}}, formats.Text())
+	var opened atomic.Pointer[consumer]
+	openSubtask := source.OpenSubtask
+	source.OpenSubtask = func(ctx *stream.RuntimeContext) (stream.SubtaskReader[string], error) {
+		subtask, err := openSubtask(ctx)
+		if err == nil {
+			opened.Store(subtask.(*subtaskReader[string]).consumer)
+		}
+		return subtask, err
+	}
 	r := start(t, 1, func(env *stream.Env) *stream.Stream[string] {
-		source := stream.From(env, Read(SourceConfig{Cluster: b.Cluster, Topics: []string{topic}}, formats.Text()))
-		return stream.EventTime(source, stream.SourceTime[string]().Idle(time.Hour).Align("all", time.Second))
+		aligned := stream.SourceTime[string]().Idle(time.Hour).Align("all", time.Second)
+		return stream.EventTime(stream.From(env, source), aligned)
 	})
 	want := []string{"slow", "fast"}
 	r.want(want...)
 	r.await("a watermark", func(_ []string, watermark int64) bool { return watermark >= now-1 })
+	eventually(t, "the pause", func() bool { // the group's watermark comes from the JobMaster, a little later
+		c := opened.Load()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.partitions[Partition{topic, 1}].paused
+	})
 	for _, value := range texts("", 5) { // fills the queue of the paused partition
 		b.put(at(topic, 1, now+time.Minute.Milliseconds(), "fast "+value), at(topic, 0, now, "slow "+value))
 		want = append(want, "slow "+value)
