@@ -45,6 +45,7 @@ func (a *app) runHosted(ctx context.Context, c *conf.Config, t target, p *progra
 		if ctx.Err() != nil {
 			_, _ = fmt.Fprintf(a.err, "Removing cluster %s, since its job is not running.\n", a.hosted.ID())
 		}
+		a.hosted.AwaitSavepointClient(ctx, ch.job)
 		if left := a.hosted.Stop(ctx); left != nil {
 			_, _ = fmt.Fprintln(a.err, left)
 			err = errors.Join(err, codeError(exitFailure))

@@ -305,6 +305,22 @@ func (c *Cluster) awaitJobManager(ctx context.Context) (started bool, err error)
 	}
 }
 
+// AwaitSavepointClient lets a per-job cluster end by itself if its job has taken a savepoint: the command that stopped
+// the job may still have to read the path.
+func (c *Cluster) AwaitSavepointClient(ctx context.Context, job core.JobID) {
+	ctx, cancel := context.WithTimeout(ctx, endPatience)
+	defer cancel()
+	client, err := c.client()
+	if err != nil {
+		return
+	}
+	defer client.Close()
+	checkpoints, err := client.Checkpoints(ctx, job)
+	for err == nil && checkpoints.Latest.Savepoint != nil && !c.Over(ctx) {
+		err = retry.Sleep(ctx, poll)
+	}
+}
+
 // Stop ends the cluster and its jobs, and removes all of it but checkpoints and savepoints. An interrupt does not cut
 // it short.
 func (c *Cluster) Stop(ctx context.Context) error {
