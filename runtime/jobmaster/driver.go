@@ -44,7 +44,8 @@ func (m *JobMaster) explainExits(job *scheduler.ArchivedJob) {
 			entries = append(entries, &root.Concurrent[k])
 		}
 		for _, e := range entries {
-			if e.Kind != core.Unavailable.String() {
+			// A TaskManager that is ended with SIGTERM cancels its tasks.
+			if e.Kind != core.Unavailable.String() && e.Kind != core.Canceled.String() {
 				continue
 			}
 			explain(&e.FailureInfo, e.Resource)

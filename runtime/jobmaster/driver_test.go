@@ -74,4 +74,9 @@ func TestLossShowsExitCause(t *testing.T) {
 	if got := job.Exceptions[1].Message; got != "panic" {
 		t.Errorf("the earlier failure reads %q", got)
 	}
+	job = &scheduler.ArchivedJob{Exceptions: []scheduler.ExceptionEntry{entry("b", core.Canceled, "it disconnected")}}
+	(&JobMaster{cfg: config{Config: Config{Driver: exits{"b": "OOMKilled"}}}}).explainExits(job)
+	if got := job.Exceptions[0].Message; got != "TaskManager b exited (OOMKilled): it disconnected" {
+		t.Errorf("the loss after SIGTERM reads %q", got)
+	}
 }
