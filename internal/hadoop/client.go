@@ -78,7 +78,8 @@ func (c *Client) Call(ctx context.Context, method string, request Message) (Mess
 			c.active = (c.active + 1) % len(c.Addresses)
 		}
 	}
-	return nil, fmt.Errorf("%w at %s: %s", ErrUnavailable, strings.Join(c.Addresses, ", "), strings.Join(failures, "; "))
+	return nil, fmt.Errorf("%w at %s: %s", ErrUnavailable, strings.Join(c.Addresses, ", "),
+		strings.Join(failures, "; "))
 }
 
 func transient(err error) bool {

@@ -35,33 +35,45 @@ type document struct {
 	Entries []element `xml:",any"`
 }
 
-// element is a property or an XInclude.
+// element is an XInclude, or a property whose parts are elements or attributes.
 type element struct {
-	XMLName  xml.Name
-	Name     string    `xml:"name"`
-	Value    string    `xml:"value"`
-	Final    string    `xml:"final,omitempty"`
-	Href     string    `xml:"href,attr,omitempty"`
-	Fallback *struct{} `xml:"fallback"`
+	XMLName   xml.Name
+	Name      string    `xml:"name"`
+	Value     string    `xml:"value"`
+	Final     string    `xml:"final,omitempty"`
+	NameAttr  string    `xml:"name,attr,omitempty"`
+	ValueAttr string    `xml:"value,attr,omitempty"`
+	FinalAttr string    `xml:"final,attr,omitempty"`
+	Href      string    `xml:"href,attr,omitempty"`
+	Fallback  *struct{} `xml:"fallback"`
 }
 
-// LoadConfig reads the site files in HADOOP_CONF_DIR, YARN_CONF_DIR or below HADOOP_HOME. The result is empty if
-// there are none.
-func LoadConfig() (Config, error) {
-	dirs := []string{os.Getenv("HADOOP_CONF_DIR"), os.Getenv("YARN_CONF_DIR")}
+// YARNSite is the file that clients of YARN read in addition.
+const YARNSite = "yarn-site.xml"
+
+// LoadConfig reads the site files of HDFS clients and the additional ones, from the first folder that has any:
+// HADOOP_CONF_DIR, or that below HADOOP_HOME. The result is empty if there are none.
+func LoadConfig(additional ...string) (Config, error) {
+	var dirs []string
+	if dir := os.Getenv("HADOOP_CONF_DIR"); dir != "" {
+		dirs = append(dirs, dir)
+	}
 	if home := os.Getenv("HADOOP_HOME"); home != "" {
 		dirs = append(dirs, filepath.Join(home, "conf"), filepath.Join(home, "etc", "hadoop"))
 	}
-	c, final := Config{}, map[string]bool{}
-	for _, file := range []string{"core-site.xml", "hdfs-site.xml", "mapred-site.xml", "yarn-site.xml"} {
-		for _, dir := range dirs {
+	c, final, found := Config{}, map[string]bool{}, false
+	for _, dir := range dirs {
+		for _, file := range append([]string{"core-site.xml", "hdfs-site.xml", "mapred-site.xml"}, additional...) {
 			path := filepath.Join(dir, file)
-			if _, err := os.Stat(path); dir == "" || errors.Is(err, fs.ErrNotExist) {
+			if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 				continue
 			}
 			if err := c.read(path, final, 0); err != nil {
 				return nil, fmt.Errorf("read the Hadoop configuration: %w", err)
 			}
+			found = true
+		}
+		if found {
 			break
 		}
 	}
@@ -81,13 +93,15 @@ func (c Config) read(path string, final map[string]bool, depth int) error {
 		return err
 	}
 	var d document
-	decoder := xml.NewDecoder(bytes.NewReader(b))
+	decoder := xml.NewDecoder(bytes.NewReader(b)) //nolint:gosec // the user's own configuration
 	decoder.CharsetReader = charsetReader
-	if err := decoder.Decode(&d); err != nil {
+	if err := decoder.Decode(&d); errors.Is(err, io.EOF) {
+		return fmt.Errorf("%s has no <configuration> element", path)
+	} else if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	for _, e := range d.Entries {
-		switch name := strings.TrimSpace(e.Name); {
+		switch name := strings.TrimSpace(cmp.Or(e.Name, e.NameAttr)); {
 		case e.XMLName.Local == "include":
 			included := strings.TrimPrefix(e.Href, "file://")
 			if !filepath.IsAbs(included) {
@@ -98,7 +112,8 @@ func (c Config) read(path string, final map[string]bool, depth int) error {
 				return err
 			}
 		case e.XMLName.Local == "property" && name != "" && !final[name]:
-			c[name], final[name] = strings.TrimSpace(e.Value), strings.TrimSpace(e.Final) == "true"
+			c[name] = strings.TrimSpace(cmp.Or(e.Value, e.ValueAttr))
+			final[name] = strings.TrimSpace(cmp.Or(e.Final, e.FinalAttr)) == "true"
 		}
 	}
 	return nil

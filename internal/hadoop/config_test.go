@@ -17,9 +17,8 @@ func load(t *testing.T, files map[string]string) (Config, error) {
 		}
 	}
 	t.Setenv("HADOOP_CONF_DIR", dir)
-	t.Setenv("YARN_CONF_DIR", "")
 	t.Setenv("HADOOP_HOME", "")
-	return LoadConfig()
+	return LoadConfig(YARNSite)
 }
 
 func site(entries ...string) string {
@@ -37,12 +36,12 @@ func TestConfigFollowsHadoopsRules(t *testing.T) {
 		"core-site.xml": site(property("replaced", "core"), property("host", "rm.${env.ZONE}${env.UNSET_:-.example}"),
 			"<property><name>fixed</name><value>core</value><final>true</final></property>",
 			`<xi:include href="more.xml"/><xi:include href="absent.xml"><xi:fallback/></xi:include>`),
-		"more.xml": site(property("included", "a &amp; &lt;b>")),
-		"yarn-site.xml": "\ufeff" + site(property("replaced", "yarn"), property("fixed", "yarn"),
+		"more.xml": site(property("included", "a &amp; &lt;b>"), `<property name="short" value="1" final="true"/>`),
+		"yarn-site.xml": "\ufeff" + site(property("replaced", "yarn"), property("fixed", "yarn"), property("short", "2"),
 			property("address", "${host}:8032"), property("unknown", "${user.name}"), property("cycle", "${cycle}")),
 	})
 	want := Config{
-		"replaced": "yarn", "fixed": "core", "included": "a & <b>", "host": "rm.eu.example",
+		"replaced": "yarn", "fixed": "core", "included": "a & <b>", "host": "rm.eu.example", "short": "1",
 		"address": "rm.eu.example:8032", "unknown": "${user.name}", "cycle": "${cycle}",
 	}
 	if err != nil || !maps.Equal(got, want) {
@@ -52,13 +51,15 @@ func TestConfigFollowsHadoopsRules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := load(t, map[string]string{"core-site.xml": string(shipped)}); err != nil || !maps.Equal(again, want) {
+	again, err := load(t, map[string]string{"core-site.xml": string(shipped)})
+	if err != nil || !maps.Equal(again, want) {
 		t.Errorf("read back as %v, %v", again, err)
 	}
 }
 
 func TestConfigInLatin1(t *testing.T) {
-	latin := `<?xml version="1.0" encoding="ISO-8859-1"?><configuration>` + property("a", "caf\xe9") + "</configuration>"
+	latin := `<?xml version="1.0" encoding="ISO-8859-1"?><configuration>` +
+		property("a", "caf\xe9") + "</configuration>"
 	if got, err := load(t, map[string]string{"core-site.xml": latin}); err != nil || got["a"] != "café" {
 		t.Errorf("got %v, %v", got, err)
 	}
@@ -66,11 +67,13 @@ func TestConfigInLatin1(t *testing.T) {
 
 func TestABadConfigIsNamed(t *testing.T) {
 	for content, want := range map[string]string{
-		"<configuration><property>":                "yarn-site.xml",
-		site(`<xi:include href="absent.xml"/>`):    "absent.xml",
+		"":                                      "no <configuration> element",
+		"<configuration><property>":             "yarn-site.xml",
+		site(`<xi:include href="absent.xml"/>`): "absent.xml",
 		site(`<xi:include href="yarn-site.xml"/>`): "nested",
 	} {
-		if _, err := load(t, map[string]string{"yarn-site.xml": content}); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := load(t, map[string]string{"yarn-site.xml": content})
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", content, err, want)
 		}
 	}

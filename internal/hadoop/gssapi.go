@@ -39,7 +39,7 @@ func (g *gssapi) start([]byte) ([]byte, error) {
 		return nil, err
 	}
 	if key.KeyType == etypeID.RC4_HMAC || key.KeyType == etypeID.DES3_CBC_SHA1_KD {
-		return nil, fmt.Errorf("the Kerberos ticket for %s has an RC4 or DES session key; only AES is supported", g.service)
+		return nil, fmt.Errorf("the Kerberos ticket for %s has an RC4 or DES session key; want AES", g.service)
 	}
 	g.key = key.KeyValue
 	g.cipher, err = crypto.GetEtype(key.KeyType)

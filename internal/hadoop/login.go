@@ -84,7 +84,8 @@ func (l *Login) refresh() error {
 	if file == "" {
 		cache := cmp.Or(os.Getenv("KRB5CCNAME"), "/tmp/krb5cc_"+strconv.Itoa(os.Getuid()))
 		if file, login = strings.TrimPrefix(cache, "FILE:"), fromTicketCache; strings.Contains(file, ":") {
-			return fmt.Errorf("the Kerberos ticket cache %s is not a file: set KRB5CCNAME=FILE:/path and %s", cache, remedy)
+			return fmt.Errorf("the Kerberos ticket cache %s is not a file: set KRB5CCNAME=FILE:/path and %s",
+				cache, remedy)
 		}
 	}
 	info, err := os.Stat(file)

@@ -2,6 +2,7 @@ package hadoop
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -37,7 +38,7 @@ func (m Message) Fields(want protowire.Number) []Message {
 			if kind == protowire.BytesType {
 				value, _ = protowire.ConsumeBytes(value)
 			}
-			values = append(values, value[:len(value):len(value)])
+			values = append(values, slices.Clip(value))
 		}
 		m = m[n:]
 	}

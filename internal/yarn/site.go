@@ -38,13 +38,14 @@ type site struct {
 }
 
 func openSite() (*site, error) {
-	c, err := hadoop.LoadConfig()
+	c, err := hadoop.LoadConfig(hadoop.YARNSite)
 	if err != nil {
 		return nil, err
 	}
 	s := &site{conf: c, storage: storage.NewRegistry(map[string]storage.Scheme{"hdfs": hdfs.Scheme()})}
 	s.manager = hadoop.Client{
-		Protocol: clientProtocol, Credentials: hadoop.Credentials{Config: c, Login: &s.login, PrincipalKey: principalKey},
+		Protocol:    clientProtocol,
+		Credentials: hadoop.Credentials{Config: c, Login: &s.login, PrincipalKey: principalKey},
 	}
 	if s.manager.Addresses, err = resourceManagers(c, "address", "8032"); err != nil {
 		return nil, err

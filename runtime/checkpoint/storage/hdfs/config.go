@@ -45,14 +45,15 @@ func configure(ctx context.Context, host string, login *hadoop.Login) (*store, e
 	return s, nil
 }
 
-// checkTransferProtection refuses the modes in which the library loses bytes between SASL messages, so that files could be
-// written but not read.
+// checkTransferProtection refuses the modes in which the library loses bytes between SASL messages, so that files could
+// be written but not read.
 func checkTransferProtection(conf hadoop.Config, protection string) error {
 	const suites, aes = "dfs.encrypt.data.transfer.cipher.suites", "AES/CTR/NoPadding"
 	if protection == hdfs.DataTransferProtectionIntegrity ||
 		protection == hdfs.DataTransferProtectionPrivacy && conf[suites] != aes {
-		return fmt.Errorf("HDFS data transfer with %s protection is not supported as configured: DataNodes and client need "+
-			"dfs.data.transfer.protection=authentication, or privacy with %s=%s", protection, suites, aes)
+		return fmt.Errorf("HDFS data transfer with %s protection is not supported as configured: DataNodes and "+
+			"client need dfs.data.transfer.protection=authentication, or privacy with %s=%s",
+			protection, suites, aes)
 	}
 	return nil
 }

@@ -52,7 +52,10 @@ func TestUnreadableTransferProtectionIsRefused(t *testing.T) {
 		conf       hadoop.Config
 		protection string
 		ok         bool
-	}{{nil, "", true}, {nil, "authentication", true}, {aes, "privacy", true}, {nil, "privacy", false}, {aes, "integrity", false}} {
+	}{
+		{nil, "", true}, {nil, "authentication", true}, {aes, "privacy", true},
+		{nil, "privacy", false}, {aes, "integrity", false},
+	} {
 		if err := checkTransferProtection(c.conf, c.protection); (err == nil) != c.ok {
 			t.Errorf("%+v: %v", c, err)
 		}
