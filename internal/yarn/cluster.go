@@ -62,7 +62,8 @@ func (c *cluster) ID() string { return c.id.String() }
 
 func (c *cluster) Settings() map[string]string {
 	settings := map[string]string{}
-	for _, o := range []conf.Option[string]{conf.YarnStagingDirectory, conf.YarnApplicationType, conf.EnvHadoopConfDir} {
+	options := []conf.Option[string]{conf.YarnStagingDirectory, conf.YarnApplicationType, conf.EnvHadoopConfDir}
+	for _, o := range options {
 		if value, set := o.Lookup(c.conf); set {
 			settings[o.Key] = value
 		}
@@ -78,7 +79,8 @@ func (c *cluster) ClientBundle(ctx context.Context) ([]byte, error) {
 	if r, failure := c.current(ctx); failure == nil && r.ended() {
 		return nil, nil
 	}
-	return nil, fmt.Errorf("read the cluster's credentials; set %s as at its launch: %w", conf.YarnStagingDirectory.Key, err)
+	return nil, fmt.Errorf("read the cluster's credentials; set %s as at its launch: %w",
+		conf.YarnStagingDirectory.Key, err)
 }
 
 func (c *cluster) Dial(ctx context.Context) (net.Conn, error) {
@@ -132,7 +134,8 @@ func (c *cluster) kill(ctx context.Context) error {
 			return err
 		}
 	}
-	// The JobManager can write to the staging folder until its NodeManager has heard of the kill, which YARN does not report.
+	// The JobManager can write to the staging folder until its NodeManager has heard of the kill, which YARN
+	// does not report.
 	milliseconds := func(key string, fallback int) time.Duration {
 		if configured, err := strconv.Atoi(c.site.conf[key]); err == nil {
 			fallback = configured

@@ -95,7 +95,9 @@ func openDriver(ctx context.Context, cfg deploy.DriverConfig) (_ driver.Durable,
 }
 
 // newDriver registers the ApplicationMaster and adopts the containers of earlier attempts.
-func newDriver(ctx context.Context, cfg deploy.DriverConfig, app applicationID, m *master, l launcher) (driver.Durable, error) {
+func newDriver(ctx context.Context, cfg deploy.DriverConfig, app applicationID, m *master,
+	l launcher,
+) (driver.Durable, error) {
 	started, err := l.started(ctx)
 	if err != nil {
 		return nil, err

@@ -22,7 +22,8 @@ const (
 var (
 	timestamp = regexp.MustCompile(`\[(\d{4}-\d\d-\d\d|\w{3} \w{3} \d\d) [^\]]*\] ?`)
 	// noise begins what does not help, or changes from one poll to the next.
-	noise = regexp.MustCompile(`(?s)\s*(Dump of the process-tree|\n\s+at |Last Node which|Details :|For more detailed output).*`)
+	noise = regexp.MustCompile(
+		`(?s)\s*(Dump of the process-tree|\n\s+at |Last Node which|Details :|For more detailed output).*`)
 	// logEnd begins what YARN appends to the log.
 	logEnd = regexp.MustCompile(`(?s)\n(\[\d{4}-|For more detailed output).*`)
 	// starting matches the stages after the allocation of the JobManager's container.

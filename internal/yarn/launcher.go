@@ -89,7 +89,9 @@ func (l *nodeLauncher) started(ctx context.Context) (map[containerID]core.Resour
 	return workers, nil
 }
 
-func (l *nodeLauncher) start(ctx context.Context, container message, nodeToken hadoop.Token, worker core.ResourceID) error {
+func (l *nodeLauncher) start(ctx context.Context, container message, nodeToken hadoop.Token,
+	worker core.ResourceID,
+) error {
 	if err := l.markers.Put(ctx, marker(containerIDOf(container.Field(1)), worker), nil); err != nil {
 		return err
 	}

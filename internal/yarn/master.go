@@ -123,8 +123,9 @@ func (m *master) keepNodeTokens(tokens []message) {
 
 // unregister returns when the ResourceManager has stored the final status.
 func (m *master) unregister(ctx context.Context, final int64, diagnostics string) error {
+	request := message{}.WithText(1, diagnostics).WithInt(3, final)
 	for {
-		reply, err := m.callRegistered(ctx, "finishApplicationMaster", message{}.WithText(1, diagnostics).WithInt(3, final))
+		reply, err := m.callRegistered(ctx, "finishApplicationMaster", request)
 		if err == nil && reply.Int(1) != 0 {
 			return nil
 		}

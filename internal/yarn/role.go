@@ -49,7 +49,8 @@ func newRole(name string, c *conf.Config, memory conf.Option[conf.MemorySize], s
 }
 
 func jobManager(c *conf.Config) role {
-	r := newRole("jobmanager", c, conf.JobManagerMemoryProcessSize, defaultJobManagerMemory, conf.YarnAppMasterVCores.Get(c))
+	cores := conf.YarnAppMasterVCores.Get(c)
+	r := newRole("jobmanager", c, conf.JobManagerMemoryProcessSize, defaultJobManagerMemory, cores)
 	r.coresKey, r.logKey = conf.YarnAppMasterVCores.Key, conf.WebLogPath.Key
 	r.hostKeys = []string{conf.JobManagerRPCAddress.Key, conf.RestAddress.Key}
 	r.bindKeys = []string{conf.JobManagerBindHost.Key, conf.RestBindAddress.Key}

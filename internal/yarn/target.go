@@ -148,10 +148,10 @@ func (c *cluster) configure(settings map[string]string, root *url.URL) {
 	settings[conf.JobManagerRPCPort.Key] = "0"
 	settings[conf.YarnApplicationID.Key] = c.ID()
 	settings[conf.YarnStagingDirectory.Key] = root.String()
-	defaults := map[string]string{
-		conf.RestBindPort.Key:               "0",
-		conf.HighAvailabilityStorageDir.Key: c.staging.FileURL(recoveryName),
-	}
+	// In the staging folder, the data for recovery is removed with the rest, however the application ends.
+	settings[conf.HighAvailabilityStorageDir.Key] = cmp.Or(conf.HighAvailabilityStorageDir.Get(c.conf),
+		c.staging.FileURL(recoveryName))
+	defaults := map[string]string{conf.RestBindPort.Key: "0"}
 	if c.site.conf.Secure() && hadoop.Keytab() != "" {
 		defaults[conf.KerberosKeytab.Key] = hadoop.Keytab()
 		defaults[conf.KerberosConfPath.Key] = hadoop.KRB5Config()

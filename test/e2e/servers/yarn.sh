@@ -3,7 +3,8 @@
 # Two clusters can run side by side; the second argument names one:
 #   simple    no authentication (the default). "failover" kills the active resourcemanager and activates the other.
 #   kerberos  an MIT KDC and encrypted RPC. The folder also has krb5.conf, and alice.keytab for alice@FLINK.TEST.
-# With YARN_ROLL_KEYS set, the keys of tokens roll over every minute. YARN_HEARTBEAT_MS is the nodemanager's interval.
+# With YARN_ROLL_KEYS set, the keys of tokens roll over every minute. YARN_HEARTBEAT_MS is the nodemanager's interval,
+# and YARN_RPC_PROTECTION the hadoop.rpc.protection of the Kerberos cluster.
 . "$(dirname "$0")/hadoop.sh"
 PATH=$PATH:/usr/sbin
 MODE=${2:-simple}
