@@ -4,7 +4,7 @@
 #   simple    no authentication (the default). "failover" kills the active resourcemanager and activates the other.
 #   kerberos  an MIT KDC and encrypted RPC. The folder also has krb5.conf, and alice.keytab for alice@FLINK.TEST.
 # With YARN_ROLL_KEYS set, the keys of tokens roll over every minute. YARN_HEARTBEAT_MS is the nodemanager's interval,
-# and YARN_RPC_PROTECTION the hadoop.rpc.protection of the Kerberos cluster.
+# and YARN_RPC_PROTECTION and YARN_DATA_PROTECTION replace the Kerberos cluster's privacy.
 . "$(dirname "$0")/hadoop.sh"
 PATH=$PATH:/usr/sbin
 MODE=${2:-simple}
@@ -34,7 +34,7 @@ kerberos_properties() {
   property hadoop.rpc.protection "${YARN_RPC_PROTECTION:-privacy}"
   property hadoop.security.auth_to_local 'RULE:[2:$1](hadoop)s/.*/'"$(id -un)"'/ DEFAULT'
   property dfs.block.access.token.enable true
-  property dfs.data.transfer.protection privacy
+  property dfs.data.transfer.protection "${YARN_DATA_PROTECTION:-privacy}"
   property dfs.encrypt.data.transfer.cipher.suites AES/CTR/NoPadding
   property ignore.secure.ports.for.testing true # no HTTPS for the daemons' pages
   property dfs.namenode.kerberos.principal "hadoop/_HOST@$REALM"
@@ -167,7 +167,7 @@ stop() {
   end "$NAME-nodemanager" # which ends the containers
   for daemon in rm1 rm2 datanode namenode kdc; do end "$NAME-$daemon" & done
   wait
-  chmod -Rf u+w "$TOP" || true
+  chmod -Rf u+w "$TOP" || true # the nodemanager makes what it has fetched read-only
   rm -rf "$TOP"
 }
 
