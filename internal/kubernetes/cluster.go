@@ -168,6 +168,7 @@ func (c *cluster) notRunning(ctx context.Context, pod *corev1.Pod) (why string, 
 	}
 	// Trouble with volumes or the network shows only in events. The user need not be allowed to read them.
 	warnings, _ := c.api.warnings(ctx, pod.UID)
+	slices.SortStableFunc(warnings, func(a, b corev1.Event) int { return a.LastTimestamp.Compare(b.LastTimestamp.Time) })
 	for _, event := range slices.Backward(warnings) {
 		if slices.Contains([]string{"FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox"}, event.Reason) {
 			return fmt.Sprintf("the JobManager's pod is waiting: %s: %s", event.Reason, event.Message), false

@@ -48,7 +48,7 @@ func TestDeniedLaunchLeavesNothing(t *testing.T) {
 	c := newNamespace(t).session("denied")
 	_, err := c.try(c.args("cluster start", "-D", "kubernetes.config.file="+c.grant(launchRules))...)
 	c.check(contains(fmt.Sprint(err), `cannot create resource "roles"`, "RBAC"))
-	c.check(c.leftovers())
+	c.awaitCollection()
 }
 
 func TestClientInAPod(t *testing.T) {
@@ -67,7 +67,7 @@ func TestClientInAPod(t *testing.T) {
       ` + counterInImage + `, -count, "3"]}]}}`)
 	n.kubectl("wait", "pod/client", "--for=jsonpath={.status.containerStatuses[0].state.terminated}",
 		"--timeout", patience.String())
-	logs := n.kubectl("logs", "client")
-	n.check(contains(n.kubectl("get", "pod/client", "-o", "jsonpath={.status.phase}")+" "+logs, "Succeeded ", "record 2 "))
+	exit := n.kubectl("get", "pod/client", "-o", "jsonpath=exit={.status.containerStatuses[0].state.terminated.exitCode}.")
+	n.check(contains(n.kubectl("logs", "client")+exit, "record 2 ", "exit=0."))
 	n.check(n.leftovers())
 }

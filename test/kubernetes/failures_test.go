@@ -82,7 +82,7 @@ func TestFailedLaunchIsExplainedAndLeavesNothing(t *testing.T) {
 				t.Errorf("run ended with %v, want an exit code", err)
 			}
 			t.Log(run)
-			c.check(c.leftovers())
+			c.awaitCollection()
 		})
 	}
 }

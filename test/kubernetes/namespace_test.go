@@ -173,6 +173,13 @@ func (n *namespace) leftovers() error {
 	return nil
 }
 
+// awaitCollection is for a cluster that was deleted while it started. A controller may still create an object for it,
+// which the garbage collector then deletes.
+func (n *namespace) awaitCollection() {
+	n.t.Helper()
+	n.await("the removal of the cluster", n.leftovers)
+}
+
 // cluster is a flink-go cluster in a namespace.
 type cluster struct {
 	*namespace
@@ -219,6 +226,7 @@ func (c cluster) awaitCheckpoint(job string) {
 // kill sends SIGKILL to the main process of a pod, as the loss of its node would end it.
 func (n *namespace) kill(pod string) {
 	n.t.Helper()
+	n.kubectl("wait", pod, "--for=condition=Ready", "--timeout", patience.String()) // its status may lag
 	id := n.kubectl("get", pod, "-o", "jsonpath={.status.containerStatuses[0].containerID}")
 	n.run(script, "kill", strings.TrimPrefix(id, "containerd://"))
 }
