@@ -35,7 +35,7 @@ func slowed(in *stream.Stream[message], delay string) *stream.Stream[message] {
 	if err != nil {
 		panic(err)
 	}
-	return stream.Map(in, func(m message) message { time.Sleep(pause); return m })
+	return stream.Map(in, func(m message) message { <-time.After(pause); return m })
 }
 
 func main() {
