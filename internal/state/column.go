@@ -99,6 +99,9 @@ func (c *column) grow(p, i int) {
 		c.pages = append(c.pages, make([]columnPage, n-len(c.pages))...)
 	}
 	n := max(firstLen, c.pages[p].len)
+	if c.scope.pages[p].number > 0 { // the key group has filled a page already, so copying step by step would be wasted
+		n = pageLen
+	}
 	for n <= i {
 		n *= 2
 	}
