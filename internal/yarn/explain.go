@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// logLines is how much of a failed container's log is shown.
+	// logLines is how much of a failed container's standard error is shown.
 	logLines = 5
-	// logMarker precedes that log in YARN's diagnostics.
-	logMarker = "stderr.log :\n"
+	// logMarker precedes it in YARN's diagnostics.
+	logMarker = ".stderr :\n"
 )
 
 var (
@@ -45,9 +45,9 @@ func explain(diagnostics, memoryKey string) string {
 	}
 	switch _, log, logged := strings.Cut(diagnostics, logMarker); {
 	case logged && exited.MatchString(diagnostics):
+		text = "the process exited with code " + exited.FindStringSubmatch(diagnostics)[1]
 		lines := strings.Split(strings.TrimSpace(logEnd.ReplaceAllString(log, "")), "\n")
-		return fmt.Sprintf("the process exited with code %s; its log ends with:\n%s",
-			exited.FindStringSubmatch(diagnostics)[1], strings.Join(lines[max(len(lines)-logLines, 0):], "\n"))
+		return strings.TrimSuffix(text+": "+strings.Join(lines[max(len(lines)-logLines, 0):], "\n"), ": ")
 	case has("unknown queue") || has("non-leaf queue") || has("cannot submit applications to queue"):
 		return text + "; set " + conf.YarnApplicationQueue.Key + " to a leaf queue that you may use"
 	case has("greater than maximum allowed allocation"):

@@ -102,12 +102,12 @@ func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + 
 // the end of a file whose name contains "stderr" when a container fails.
 func (r role) script(user string) (string, error) {
 	var b strings.Builder
-	fmt.Fprintf(&b, `log=$1/%s-stderr.log
+	fmt.Fprintf(&b, `logs=$1/%s
 shift
 case $NM_HOST in localhost | 127.*) bind=$NM_HOST ;; *) bind=0.0.0.0 ;; esac
 export TMPDIR=$PWD/tmp HADOOP_CONF_DIR=$PWD/%s %s=%s
 `, r.name, archiveLink, hadoop.UserVariable, quote(user))
-	b.WriteString("set -- " + r.name + " --bundle " + archiveLink + `/bundle.json -D "` + r.logKey + `=$log"`)
+	b.WriteString("set -- " + r.name + " --bundle " + archiveLink + `/bundle.json -D "` + r.logKey + `=$logs.log"`)
 	for _, key := range r.hostKeys {
 		b.WriteString(` -D "` + key + `=$NM_HOST"`)
 	}
@@ -117,7 +117,7 @@ export TMPDIR=$PWD/tmp HADOOP_CONF_DIR=$PWD/%s %s=%s
 	for _, define := range r.defines {
 		b.WriteString(" -D " + quote(define))
 	}
-	b.WriteString(" \"$@\"\nexec >>\"$log\" 2>&1\n")
+	b.WriteString(" \"$@\"\nexec >>\"$logs.stderr\" 2>&1\n")
 	for _, name := range slices.Sorted(maps.Keys(r.env)) {
 		if !variableName.MatchString(name) {
 			return "", fmt.Errorf("%q is not a valid name for an environment variable of the %s", name, r.name)

@@ -40,10 +40,10 @@ func TestTheStartScriptKeepsTextAsItIs(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	log := filepath.Join(dir, "taskmanager-stderr.log")
-	want := text + "\no'brien\ntaskmanager --bundle conf/bundle.json -D taskmanager.log.path=" + log +
-		" -D taskmanager.host=node7 -D taskmanager.bind-host=0.0.0.0 -D taskmanager.memory.process.size=896m -D a=b\n"
-	if got, err := os.ReadFile(log); err != nil || string(got) != want {
+	logs := filepath.Join(dir, "taskmanager")
+	want := text + "\no'brien\ntaskmanager --bundle conf/bundle.json -D taskmanager.log.path=" + logs +
+		".log -D taskmanager.host=node7 -D taskmanager.bind-host=0.0.0.0 -D taskmanager.memory.process.size=896m -D a=b\n"
+	if got, err := os.ReadFile(logs + ".stderr"); err != nil || string(got) != want {
 		t.Errorf("got %q, %v\nwant %q", got, err, want)
 	}
 	r.env["A;B"] = ""

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -151,6 +152,8 @@ func (c *cluster) configure(settings map[string]string, root *url.URL) {
 	// In the staging folder, the data for recovery is removed with the rest, however the application ends.
 	settings[conf.HighAvailabilityStorageDir.Key] = cmp.Or(conf.HighAvailabilityStorageDir.Get(c.conf),
 		c.staging.FileURL(recoveryName))
+	// The output of workers is in the container's log folder already.
+	settings[conf.TaskManagerForwardOutput.Key] = strconv.FormatBool(conf.TaskManagerForwardOutput.Get(c.conf))
 	defaults := map[string]string{conf.RestBindPort.Key: "0"}
 	if c.site.conf.Secure() && hadoop.Keytab() != "" {
 		defaults[conf.KerberosKeytab.Key] = hadoop.Keytab()
