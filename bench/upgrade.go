@@ -14,7 +14,7 @@ func upgradePeriod(engineName string) time.Duration {
 	if engineName == engine {
 		return 5 * time.Second
 	}
-	return 15 * time.Second
+	return 20 * time.Second
 }
 
 var savepointPath = regexp.MustCompile(`Savepoint completed\. Path: (\S+)`)

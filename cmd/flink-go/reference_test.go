@@ -34,8 +34,8 @@ Commands, flags and output follow Flink's CLI, including single-dash forms such 
 | 3 | ´check´ cannot decide before the job starts |
 | 130 | Interrupted |
 
-´run´ passes on the exit code of a program that exits by itself. Ctrl-C asks whether to cancel a session job, and
-cancels a per-job or local one. An attached client waits two minutes for an unreachable JobManager.
+´run´ passes on the exit code of a program that exits by itself. Ctrl-C cancels a job of ´-t per-job´ or ´local´, and
+asks otherwise; without a terminal, that job keeps running. An attached client waits two minutes for an unreachable JobManager.
 
 Without ´-m´, the client tries ´high-availability.raft.peers´, a configured ´rest.address´ or ´rest.port´, the cluster
 started on this machine, and ´localhost:8081´. ´FLINK_REST_CLIENT_HEADERS´ adds ´Name:value´ lines to each request.

@@ -197,7 +197,7 @@ func TestMisuse(t *testing.T) {
 		`state "g": the function is nil`:              state.NewAggregating[int, int, int]("g", nil, nil),
 		`state "c": value: `:                          state.NewList[func()]("c"),
 		`state "m": map key: `:                        state.NewMap[any, int]("m"),
-		`state "at": map key: Time: time.Time is no`:  state.NewMap[time.Time, int]("at"),
+		`state "at": map key: Time: time.Time cannot`: state.NewMap[time.Time, int]("at"),
 		`state "r": value: chan int: chan int cannot`: state.NewValue[chan int]("r"),
 		`state "l": time to live 1µs: it must be`:     state.NewMap[int, int]("l", state.TTL(time.Microsecond)),
 	} {
