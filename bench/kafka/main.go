@@ -83,7 +83,7 @@ func runEngine(ctx context.Context) error {
 func compare(ctx context.Context) (err error) {
 	var kafka server.Server
 	defer func() { err = errors.Join(err, kafka.Stop()) }()
-	broker, err := kafka.Start()
+	broker, err := kafka.Start() //nolint:contextcheck // only binds local ports
 	if err != nil {
 		return err
 	}

@@ -118,7 +118,9 @@ func (c *copier) await() error {
 func (c *copier) Close() error {
 	if c.result != nil {
 		c.abort()
-		<-c.result
+		if err := <-c.result; err != nil {
+			c.rt.Log().Debug("COPY was aborted", "cause", err)
+		}
 	}
 	return c.writer.Close()
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"syscall"
 	"time"
 
@@ -34,7 +35,7 @@ type owner struct {
 func newOwner(jobManager, job string) owner {
 	host, _ := os.Hostname() // "" is no host that another one has
 	return owner{
-		JobManager: jobManager, Host: host, PID: os.Getpid(), Process: thisProcess, Job: job, Session: rand.Text(),
+		JobManager: jobManager, Host: host, PID: os.Getpid(), Process: thisProcess(), Job: job, Session: rand.Text(),
 		Since: time.Now().UTC().Format(time.RFC3339),
 	}
 }
@@ -75,8 +76,9 @@ func (o owner) is(mark owner) bool {
 	return mark.Session == o.Session || mark.Job != "" && mark.Job == o.Job
 }
 
-// thisProcess tells this process from an earlier one with its pid.
-var thisProcess = rand.Text()
+// thisProcess tells this process from an earlier one with its pid. It is lazy because the first use of crypto/rand
+// sets a timer, which for a minute keeps the Go runtime from reporting a deadlock in the job's main.
+var thisProcess = sync.OnceValue(rand.Text)
 
 // outlives tells whether the process that wrote a mark is known to be gone. A restarted container has the host name and
 // the pid of its predecessor.
