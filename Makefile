@@ -9,7 +9,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 # All checks compile with the same flags, so each package is compiled once. Without debug information, and with fewer
 # GC cycles in the compiler, that takes less CPU time. go vet runs once, in typecheck.
-CHECKS := unit smoke test-deps lint typecheck api-check race race-compile sim sim-unit e2e servers ui-test fuzz
+CHECKS := unit smoke test-deps lint typecheck api-check race race-compile sim sim-unit e2e servers clusters ui-test fuzz
 CHECK_FLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w -vet=off '-toolexec=env GOGC=400'
 $(CHECKS): export GOFLAGS := $(GOFLAGS) $(CHECK_FLAGS)
 
@@ -50,7 +50,7 @@ background-checks:
 # The simulations of unit run in sim-unit instead, where a seed that has passed always passes.
 foreground-tests:
 	$(MAKE) -j 1 test UNIT="-skip $(PIPELINE_SIMULATIONS) $$(go list ./... | grep -v '/internal/sim$$' | xargs)"
-	$(MAKE) -j 1 test-deps ui-check e2e servers ui-test
+	$(MAKE) -j 1 test-deps ui-check e2e servers clusters ui-test
 
 test-deps: ## Install what test-all needs (Debian packages need root or sudo)
 	test/e2e/servers/install.sh
@@ -74,7 +74,13 @@ e2e: ## All other tests on real processes: kills, bad input, binaries of the rel
 
 servers: ## Connectors, formats and storage against real servers (Kafka, PostgreSQL, S3, GCS, HDFS, ZooKeeper) and Python
 	go test -tags e2e,gcs -count 1 -timeout 20m \
-	  $$(git grep -l '^//go:build e2e' -- '*_test.go' ':!test/e2e' | xargs -n 1 dirname | sort -u | sed 's|^|./|')
+	  $$(git grep -l '^//go:build e2e' -- '*_test.go' ':!test/e2e' $(RESOURCE_PROVIDERS:%=':!%') | \
+	  xargs -n 1 dirname | sort -u | sed 's|^|./|')
+
+# One after the other: each keeps two cores busy.
+RESOURCE_PROVIDERS = test/kubernetes test/yarn
+clusters: ## Session and per-job clusters on a real Kubernetes (needs root) and a real YARN
+	go test -tags e2e,gcs -count 1 -p 1 -timeout 20m $(RESOURCE_PROVIDERS:%=./%)
 
 # The packages left out are slow. They have no concurrent code, or the tests of other packages run it.
 RACE_PACKAGES = $$(go list ./... | grep -vE '/(api/stream|conf|examples/nexmark|internal/(arch|doccheck|pipelinemodel))$$')

@@ -109,10 +109,21 @@ func (m *JobManager) openStored(cfg MemberConfig) (Member, error) {
 // lookupPatience bounds one search for the leader in the storage directory.
 const lookupPatience = 10 * time.Second
 
+// leaderSearch is the goroutine of followStoredLeader.
+type leaderSearch struct {
+	cancel  context.CancelFunc
+	running *sync.WaitGroup
+}
+
+func (s *leaderSearch) stop() {
+	s.cancel()
+	s.running.Wait()
+}
+
 // followStoredLeader reads the JobManager's address from the storage directory whenever no leader is known.
 func followStoredLeader(
 	c *conf.Config, schemes *storage.Registry, leaders *registry.Retrieval, client *registry.Client, log *slog.Logger,
-) (stop func(), err error) {
+) (*leaderSearch, error) {
 	if err := c.ApplyStorage(); err != nil {
 		return nil, err
 	}
@@ -150,8 +161,5 @@ func followStoredLeader(
 			}
 		}
 	})
-	return func() {
-		cancel()
-		running.Wait()
-	}, nil
+	return &leaderSearch{cancel, &running}, nil
 }

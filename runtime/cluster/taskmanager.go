@@ -45,9 +45,9 @@ type TaskManager struct {
 	executor *taskexecutor.TaskExecutor
 	tasks    atomic.Pointer[taskexecutor.TaskExecutor] // executor, for the goroutines that answer metric queries
 
-	probes    *probes
-	storage   *storage.Registry
-	endSearch func() // ends followStoredLeader; may be nil
+	probes  *probes
+	storage *storage.Registry
+	search  *leaderSearch // may be nil
 
 	ownProcess bool
 
@@ -151,7 +151,7 @@ func (m *TaskManager) start(c *conf.Config, log *slog.Logger) error {
 	client := registry.NewClient(m.service, jobManagers...)
 	cfg.Registry = client
 	if c.RecoversFromStorage() {
-		if m.endSearch, err = followStoredLeader(c, m.storage, m.leaders, client, log); err != nil {
+		if m.search, err = followStoredLeader(c, m.storage, m.leaders, client, log); err != nil {
 			return err
 		}
 	}
@@ -381,8 +381,8 @@ func (m *TaskManager) close(ctx context.Context) error {
 	if m.workers != nil {
 		errs = append(errs, m.workers.Close())
 	}
-	if m.endSearch != nil {
-		m.endSearch()
+	if m.search != nil {
+		m.search.stop()
 	}
 	if m.leaders != nil {
 		m.leaders.Close()
