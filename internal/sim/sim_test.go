@@ -117,15 +117,17 @@ func TestTaskManagersDrainInTime(t *testing.T) {
 	}
 }
 
-// A failure can be replayed only if a seed repeats its run. Real tasks race within a step, so they need the seeded
-// runtime for that.
+// A failure can be replayed only if a seed repeats its run. That takes the seeded runtime: goroutines race within a
+// step, and the network delivers calls of the same name in the order of their arrival.
 func TestSeedsRepeat(t *testing.T) {
-	runs := []func(uint64) Report{func(seed uint64) Report { return runSeed(t, seed, DefaultPlan()) }}
-	all := []uint64{0, 1, 2, 3, 4}
-	if simtest.Seeded {
-		runs, all = append(runs, func(seed uint64) Report { return exactSeed(t, seed) }), seedRange(40)
+	if !simtest.Seeded {
+		t.Skip("make sim and make sim-unit run this test with the seeded runtime")
 	}
-	for _, seed := range all {
+	runs := []func(uint64) Report{
+		func(seed uint64) Report { return runSeed(t, seed, DefaultPlan()) },
+		func(seed uint64) Report { return exactSeed(t, seed) },
+	}
+	for _, seed := range seedRange(40) {
 		for i, run := range runs {
 			if first, second := run(seed), run(seed); first != second {
 				t.Errorf("seed %d of simulation %d: %+v, then %+v", seed, i, first, second)

@@ -63,7 +63,8 @@ type fakeTM struct {
 	service     *rpc.Local
 	slots       []core.AllocationID // zero: free
 	job         rpc.Address
-	graphs      int // how often it got the JobGraph
+	registering chan struct{} // held while it registers; a mutex would stop the bubble's clock
+	graphs      int           // how often it got the JobGraph
 	submits     int
 	submitBytes int
 	attempts    map[core.ExecutionAttemptID]core.ExecutionState
@@ -119,6 +120,7 @@ func (c *cluster) addTM(id core.ResourceID, n int) *fakeTM {
 	tm := &fakeTM{
 		c: c, id: id, service: c.net.Peer(string(id)), slots: make([]core.AllocationID, n),
 		attempts: map[core.ExecutionAttemptID]core.ExecutionState{}, where: map[core.ExecutionAttemptID]core.AllocationID{},
+		registering: make(chan struct{}, 1),
 	}
 	if err := tm.service.Serve("taskexecutor", core.Token{}, tm); err != nil {
 		c.t.Fatal(err)
@@ -300,18 +302,9 @@ func (tm *fakeTM) master() rpc.JobMasterGateway {
 
 // offer registers at the JobMaster unless that was done, and offers slots; what is refused is free again.
 func (tm *fakeTM) offer(job rpc.Address, offers []*pb.SlotOffer) {
-	tm.c.mu.Lock()
-	known := tm.job == job
-	tm.job = job
-	tm.c.mu.Unlock()
-	if !known {
-		_, err := tm.master().RegisterTaskManager(tm.c.ctx, &pb.RegisterTaskManagerRequest{
-			ResourceId: string(tm.id), RpcAddress: string(tm.id), Endpoint: "taskexecutor", Host: string(tm.id) + ":1",
-		})
-		if err != nil {
-			tm.free(func(core.AllocationID) bool { return true })
-			return
-		}
+	if tm.register(job) != nil {
+		tm.free(func(core.AllocationID) bool { return true })
+		return
 	}
 	answer, err := tm.master().OfferSlots(tm.c.ctx, &pb.OfferSlotsRequest{ResourceId: string(tm.id), Offers: offers})
 	for _, o := range offers {
@@ -320,6 +313,23 @@ func (tm *fakeTM) offer(job rpc.Address, offers []*pb.SlotOffer) {
 			tm.free(func(a core.AllocationID) bool { return string(a.Bytes()) == string(o.GetAllocationId()) })
 		}
 	}
+}
+
+// register returns when the JobMaster knows the TaskManager, so that no offer overtakes the registration.
+func (tm *fakeTM) register(job rpc.Address) error {
+	tm.registering <- struct{}{}
+	defer func() { <-tm.registering }()
+	tm.c.mu.Lock()
+	known := tm.job == job
+	tm.job = job
+	tm.c.mu.Unlock()
+	if known {
+		return nil
+	}
+	_, err := tm.master().RegisterTaskManager(tm.c.ctx, &pb.RegisterTaskManagerRequest{
+		ResourceId: string(tm.id), RpcAddress: string(tm.id), Endpoint: "taskexecutor", Host: string(tm.id) + ":1",
+	})
+	return err
 }
 
 func (tm *fakeTM) free(which func(core.AllocationID) bool) {
