@@ -156,9 +156,27 @@ func TestJobClaimsAllOfItsTopicsOrNone(t *testing.T) {
 	}
 }
 
+// lockedBuffer takes the log of timers, whose goroutines nobody waits for.
+type lockedBuffer struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *lockedBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
 func TestSimulatedPipeline_WaitingIsLogged(t *testing.T) {
 	simtest.Run(t, 1, func(t *testing.T) {
-		var log bytes.Buffer
+		var log lockedBuffer
 		w := newSimWorld(t, 1)
 		w.log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		w.outage(5 * time.Second)
