@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// The server reads COPY's binary format twice as fast as text, but converts nothing. So it is used only if every field
+// The server reads COPY's binary format faster than text, but converts nothing. So it is used only if every field
 // has the type of its column.
 const (
 	binaryHeader  = "PGCOPY\n\xff\r\n\x00" + "\x00\x00\x00\x00" + "\x00\x00\x00\x00" // signature, flags, no extension
