@@ -147,12 +147,13 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [programArgsList, flinkConfiguration, environmentNames]
+                required: [programArgsList, flinkConfiguration, environmentNames, withheldKeys]
                 additionalProperties: false
                 properties:
                   programArgsList: {type: array, items: {type: string}}
                   flinkConfiguration: {type: object, additionalProperties: {type: string}}
                   environmentNames: {type: array, items: {type: string}}
+                  withheldKeys: {type: array, items: {type: string}}
         default: {$ref: "#/components/responses/Error"}
   /jobs/{jobid}/operators:
     parameters: [{$ref: "#/components/parameters/jobid"}]

@@ -14,6 +14,7 @@ import (
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/shipped"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/scheduler"
 )
@@ -26,7 +27,7 @@ func (s *Server) upgrade(ctx context.Context, q *query) (any, error) {
 		if id := q.values.Get("jar"); id != "" {
 			g, err = s.planUpgrade(ctx, q, id, old.Program, in)
 		} else if g, err = s.receiveJob(ctx, q); err == nil {
-			inheritSecrets(&g.Program, old.Program.Settings)
+			g, err = s.inheritSecrets(ctx, g, old.Program.Settings)
 		}
 		if err != nil {
 			return err
@@ -77,16 +78,30 @@ func (s *Server) switchVersion(
 	return accepted, nil
 }
 
-// inheritSecrets adds the settings that jobProgram has withheld from the client.
-func inheritSecrets(p *graph.Program, old map[string]string) {
+// inheritSecrets adds the settings that jobProgram has withheld from the client. The client planned g without them, so
+// the program is planned again if one of them can change the graph.
+func (s *Server) inheritSecrets(
+	ctx context.Context, g *graph.JobGraph, old map[string]string,
+) (*graph.JobGraph, error) {
+	settings, outdated := map[string]string{}, false
+	maps.Copy(settings, g.Program.Settings)
 	for key, value := range old {
-		if _, set := p.Settings[key]; !set && withheld(key, value) {
-			if p.Settings == nil {
-				p.Settings = map[string]string{}
-			}
-			p.Settings[key] = value
+		if _, set := settings[key]; !set && withheld(key, value) && !isRestoreSetting(key, value) {
+			settings[key] = value
+			outdated = outdated || shipped.ShapesGraph(key)
 		}
 	}
+	g.Program.Settings = settings
+	if !outdated {
+		return g, nil
+	}
+	planned, err := s.planner(ctx, g.Program)(settings)
+	if err != nil {
+		return nil, err
+	}
+	g.Program.Captures = planned.Program.Captures
+	planned.Program, planned.ClientTimeout = g.Program, g.ClientTimeout
+	return planned, s.checkGraph(planned)
 }
 
 // withheld tells whether a setting may be secret: by its key, as a URL with a user, or as key=value pairs.
@@ -170,10 +185,14 @@ func (s *Server) jobProgram(ctx context.Context, q *query) (any, error) {
 	p := &j.Graph.Program
 	out := rest.JobProgram{
 		Args: append([]string{}, p.Args...), Settings: map[string]string{},
-		Env: append([]string{}, slices.Sorted(maps.Keys(p.Env))...),
+		Env: append([]string{}, slices.Sorted(maps.Keys(p.Env))...), Withheld: []string{},
 	}
-	for key, value := range p.Settings {
-		if !withheld(key, value) && !isRestoreSetting(key, value) {
+	for _, key := range slices.Sorted(maps.Keys(p.Settings)) {
+		switch value := p.Settings[key]; {
+		case isRestoreSetting(key, value):
+		case withheld(key, value):
+			out.Withheld = append(out.Withheld, key)
+		default:
 			out.Settings[key] = value
 		}
 	}

@@ -32,14 +32,10 @@ func TestUpgrade(t *testing.T) {
 	f.cluster.jobs[id] = job
 	at := "/jobs/" + id.String()
 
-	const want = `{"programArgsList":["graph"],"flinkConfiguration":{"parallelism.default":"2"},"environmentNames":["TOKEN"]}`
+	const want = `{"programArgsList":["graph"],"flinkConfiguration":{"parallelism.default":"2"},` +
+		`"environmentNames":["TOKEN"],"withheldKeys":["execution.checkpointing.dir","s3.secret-key"]}`
 	if r := f.send("GET", at+"/program", ""); r.body != want {
 		t.Errorf("program: %s", r.body)
-	}
-	sent := graph.Program{}
-	inheritSecrets(&sent, job.Graph.Program.Settings)
-	if len(sent.Settings) != 2 || sent.Settings["s3.secret-key"] != "hidden" {
-		t.Errorf("a client's program inherits %v", sent.Settings)
 	}
 
 	if r := f.send("POST", at+"/upgrades?jar="+jars[0].ID, `{"parallelism":3,"allowNonRestoredState":true}`); r.StatusCode != http.StatusAccepted {

@@ -11,12 +11,8 @@ import (
 
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/shipped"
 )
-
-// jobKeys are the beginnings of the keys that shape a job's graph, which a worker therefore has to know.
-func jobKeys() []string {
-	return []string{"parallelism.", "pipeline.", "execution.", "restart-strategy.", "jobmanager.execution."}
-}
 
 // settle fills in what the file and the environment say about jobs, under what the client gave for this one. A worker
 // has been told by its client: the configuration of the machine it runs on must not change the graph.
@@ -38,7 +34,7 @@ func (r *role) settle() error {
 	}
 	r.conf = c
 	for k, v := range c.Settings() {
-		if slices.ContainsFunc(jobKeys(), func(prefix string) bool { return strings.HasPrefix(k, prefix) }) {
+		if shipped.ShapesGraph(k) {
 			r.settings[k] = v
 		}
 	}

@@ -30,6 +30,8 @@ type JobProgram struct {
 	Args     []string          `json:"programArgsList"`
 	Settings map[string]string `json:"flinkConfiguration"`
 	Env      []string          `json:"environmentNames"`
+	// Withheld names the settings that may be secret. The cluster adds those that the new program does not set.
+	Withheld []string `json:"withheldKeys"`
 }
 
 // UpgradeOptions adjust an upgrade or a rollback.

@@ -136,12 +136,23 @@ func (a *app) upgrade(ctx context.Context, id core.JobID, args []string, f runFl
 		return err
 	}
 	next.ID = id
+	// The job's own value outranks this machine's configuration, also where the cluster has withheld it.
+	for _, key := range old.Withheld {
+		if !slices.ContainsFunc(settings, func(s string) bool { return settingKey(s) == key }) {
+			delete(next.Program.Settings, key)
+		}
+	}
 	a.say("Upgrading job %s.", id)
 	trigger, err := client.TriggerUpgrade(ctx, next, binary, how.UpgradeOptions)
 	if err != nil {
 		return withoutEcho(err)
 	}
 	return a.awaitSwitch(ctx, client, "upgrade job", id, trigger, how.detached)
+}
+
+func settingKey(setting string) string {
+	key, _, _ := strings.Cut(setting, "=")
+	return strings.TrimSpace(key)
 }
 
 // upgradeEnviron is the environment of the new program: the settings and forwarded variables of the job, overridden by

@@ -1,5 +1,5 @@
-// Package shipped hands the environment variables and side files that a client forwarded with its job to the other
-// processes that run the program: workers, and the child that plans it again for a rescale.
+// Package shipped hands the settings, environment variables and side files that a client forwarded with its job to the
+// other processes that run the program: workers, and the child that plans it again for a rescale or an upgrade.
 package shipped
 
 import (
@@ -9,12 +9,19 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/flink-go/flink-go/graph"
 )
 
 // filesVariable names the JSON file that holds the side files.
 const filesVariable = "FLINKGO_FILES"
+
+// ShapesGraph tells whether a configuration key can change a job's graph, so that every process needs the same value.
+func ShapesGraph(key string) bool {
+	prefixes := []string{"parallelism.", "pipeline.", "execution.", "restart-strategy.", "jobmanager.execution."}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
 
 // Environ returns the environment entries for a process that runs p, and stores p's side files in dir, which only that
 // process may use. The caller appends its own entries, so that a client cannot override them.
