@@ -78,6 +78,55 @@ func (s *seen) want(t *testing.T, name string, n uint64) {
 
 func number(n uint64) uint64 { return n }
 
+// Only exactly-once-committed holds records back until a checkpoint. Here none is due before the publisher ends, and it
+// ends only when the subscriber has seen its record.
+func TestRecordsDoNotWaitForACheckpoint(t *testing.T) {
+	for _, delivery := range []netty.Delivery{netty.AtMostOnce, netty.AtLeastOnce, netty.ExactlyOnce} {
+		t.Run(string(delivery), func(t *testing.T) {
+			register := netty.Register(netty.MemoryRegisterServerHandler())
+			var got seen
+			jobs(t, func(env *stream.Env) {
+				env.Parallelism(1)
+				env.Checkpointing(stream.Every(24 * time.Hour))
+				source := stream.Source[uint64]{Open: func(ctx *stream.RuntimeContext) (stream.Reader[uint64], error) {
+					return &untilSeen{ctx: ctx, seen: &got, deadline: ctx.Now().Add(time.Minute)}, nil
+				}}
+				stream.To(stream.From(env, source), netty.Sink[uint64]("numbers", register, netty.WaitFor(1)))
+			}, func(env *stream.Env) {
+				env.Parallelism(1)
+				env.Checkpointing(stream.Every(24 * time.Hour))
+				numbers := netty.Source[uint64]("numbers", netty.As("a"), netty.Deliver(delivery), register)
+				stream.ForEach(stream.From(env, numbers), got.add)
+			})
+			got.want(t, "a", 1)
+		})
+	}
+}
+
+// untilSeen emits 0 and ends when that has arrived. If it does not arrive in time, it emits an unexpected 1.
+type untilSeen struct {
+	ctx      *stream.RuntimeContext
+	seen     *seen
+	deadline time.Time
+	next     uint64
+}
+
+func (r *untilSeen) Next(v *uint64) (int64, stream.Status, error) {
+	switch now := r.ctx.Now(); {
+	case r.next > 1 || r.seen.any():
+		return 0, stream.End, nil
+	case r.next == 1 && now.Before(r.deadline):
+		return 0, stream.IdleUntil(now.Add(time.Millisecond)), nil
+	}
+	*v = r.next
+	r.next++
+	return stream.NoTimestamp, stream.Record, nil
+}
+
+func (r *untilSeen) Position() ([]byte, error) { return []byte{byte(r.next)}, nil }
+
+func (r *untilSeen) Close() error { return nil }
+
 // Every subscriber gets every record once, whatever the parallelism of both sides (S-004, S-020 to S-023, S-044, S-045, S-051, S-057, S-059, S-060,
 // S-065, S-069, S-072, S-073, EX-02, EX-03).
 func TestEverySubscriberGetsAll(t *testing.T) {
