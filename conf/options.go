@@ -27,7 +27,7 @@ var (
 	TaskManagerProbePort           = Option[int]{Key: "taskmanager.probe.port", Type: port(), Optional: true, Doc: "Port of /livez and /readyz"}
 	TaskManagerForwardOutput       = Option[bool]{Key: "taskmanager.forward-output", Type: boolean(), Doc: "Copy what jobs print to its own output"}
 	TaskManagerHandOffTimeout      = Option[time.Duration]{Key: "taskmanager.handoff-timeout", Type: duration(0), Default: 15 * time.Second, Doc: "Wait for a checkpoint after SIGTERM"}
-	TaskManagerDataPort            = Option[int]{Key: "taskmanager.data.port", Type: port(), Doc: "Data exchange port; a fixed one serves one job"}
+	TaskManagerDataPort            = Option[int]{Key: "taskmanager.data.port", Type: port(), Doc: "Data exchange port; all jobs share a fixed one"}
 	TaskManagerDataBindPort        = Option[Ports]{Key: "taskmanager.data.bind-port", Type: ports(), Optional: true, Doc: "Range of data ports, one per job"}
 	TaskManagerResourceID          = Option[string]{Key: "taskmanager.resource-id", Type: text(), Optional: true, Doc: "Fixed ID of this TaskManager"}
 	TaskManagerNumberOfTaskSlots   = Option[int]{Key: "taskmanager.numberOfTaskSlots", Type: integer(1, 32768), Default: 1, Doc: "Slots per TaskManager"}

@@ -47,7 +47,7 @@ var layers = map[string][]string{
 	"runtime/metrics/jobs":   {"core", "rpc/proto", "runtime/metrics", "scheduler"},
 	"runtime/metrics/prom":   {"rpc/proto", "runtime/metrics"},
 	"runtime/metrics/traces": {"core", "rpc/proto", "runtime/metrics/jobs", "scheduler"},
-	"runtime/network":        {"core", "graph", "graph/operator", "internal/frame", "internal/rawio", "rpc/proto"},
+	"runtime/network":        {"core", "graph", "graph/operator", "internal/frame", "internal/rawio", "internal/sockopt", "rpc/proto"},
 	// Checkpoints: storage and files are used on both sides, the coordinator by the JobMaster.
 	"runtime/checkpoint":         {"core", "graph", "graph/compat", "graph/snapshot", "rpc/proto", "runtime/checkpoint/storage", "runtime/checkpoint/statefile"},
 	"runtime/checkpoint/storage": {"core"},
@@ -80,7 +80,7 @@ var layers = map[string][]string{
 		"internal/shipped"},
 	"runtime/cluster": {"core", "conf", "graph", "internal/certs", "rpc", "rpc/proto", "rpc/wire", "web", "runtime/blob", "runtime/metrics", "runtime/metrics/prom", "runtime/metrics/jobs", "runtime/dispatcher",
 		"runtime/resourcemanager", "runtime/jobmaster", "runtime/taskexecutor", "runtime/taskexecutor/process", "runtime/worker", "runtime/driver", "scheduler", "slots",
-		"runtime/checkpoint", "runtime/checkpoint/storage", "runtime/registry", "internal/storedregistry"},
+		"runtime/checkpoint", "runtime/checkpoint/storage", "runtime/registry", "internal/storedregistry", "internal/dataport"},
 
 	"api": {},
 	"api/stream": {"internal/flowcontrol", "core", "graph", "graph/codec", "graph/keyed", "graph/operator", "graph/snapshot", "api/stream/state", "rpc/proto", "internal/operators",
@@ -166,6 +166,7 @@ var layers = map[string][]string{
 	"internal/keygroups": {"core", "graph", "graph/snapshot", "rpc/proto"},
 	"internal/resume":    {"core", "graph", "rpc", "rpc/proto", "runtime/checkpoint", "runtime/checkpoint/storage"},
 	"internal/shipped":   {"graph"},
+	"internal/dataport":  {"core", "internal/frame", "internal/sockopt"},
 	// The job that flink-go init writes.
 	"cmd/flink-go/template": {"api/job", "api/stream", "api/stream/window", "connectors/"},
 

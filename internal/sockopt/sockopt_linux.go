@@ -1,4 +1,4 @@
-package network
+package sockopt
 
 import (
 	"errors"
@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// control calls do with the descriptor of a connection, if it has one.
-func control(nc net.Conn, do func(fd int)) {
+// Control calls do with the descriptor of a connection, if it has one.
+func Control(nc net.Conn, do func(fd int)) {
 	if secret, ok := nc.(interface{ NetConn() net.Conn }); ok { // TLS
 		nc = secret.NetConn()
 	}
@@ -23,17 +23,17 @@ func control(nc net.Conn, do func(fd int)) {
 	}
 }
 
-// limitSilence makes the system end a connection whose peer has acknowledged nothing for so long. Its own limit is a quarter
+// LimitSilence makes the system end a connection whose peer has acknowledged nothing for so long. Its own limit is a quarter
 // of an hour, and a write need not block before that: a producer without credits writes nothing.
-func limitSilence(nc net.Conn, limit time.Duration) {
-	control(nc, func(fd int) {
+func LimitSilence(nc net.Conn, limit time.Duration) {
+	Control(nc, func(fd int) {
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds())) // only TCP has it
 	})
 }
 
-// hungUp tells whether the peer has closed a connection on which it has nothing more to say.
-func hungUp(nc net.Conn) (gone bool) {
-	control(nc, func(fd int) {
+// HungUp tells whether the peer has closed a connection on which it has nothing more to say.
+func HungUp(nc net.Conn) (gone bool) {
+	Control(nc, func(fd int) {
 		n, _, err := unix.Recvfrom(fd, make([]byte, 1), unix.MSG_PEEK|unix.MSG_DONTWAIT)
 		gone = n == 0 && err == nil || errors.Is(err, unix.ECONNRESET)
 	})

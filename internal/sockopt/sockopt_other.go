@@ -1,12 +1,14 @@
 //go:build !linux
 
-package network
+package sockopt
 
 import (
 	"net"
 	"time"
 )
 
-func limitSilence(net.Conn, time.Duration) {}
+// LimitSilence does nothing.
+func LimitSilence(net.Conn, time.Duration) {}
 
-func hungUp(net.Conn) bool { return false }
+// HungUp cannot tell.
+func HungUp(net.Conn) bool { return false }

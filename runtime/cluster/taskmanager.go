@@ -20,6 +20,7 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/certs"
+	"github.com/flink-go/flink-go/internal/dataport"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/rpc/wire"
@@ -42,6 +43,7 @@ type TaskManager struct {
 	reports  *reporting
 	leaders  *registry.Retrieval
 	workers  *process.Launcher
+	dataPort *dataport.Router // nil unless the port is fixed
 	executor *taskexecutor.TaskExecutor
 	tasks    atomic.Pointer[taskexecutor.TaskExecutor] // executor, for the goroutines that answer metric queries
 
@@ -75,8 +77,9 @@ func startTaskManager(
 			return nil, err
 		}
 	}
-	if ports, slots := len(dataPorts(c).All()), conf.TaskManagerNumberOfTaskSlots.Get(c); dataPorts(c)[0].From != 0 && ports < slots {
-		log.Warn("each job needs a data port of its own, so fewer jobs than slots can run here; set a wider range",
+	ports, slots := len(dataPorts(c).All()), conf.TaskManagerNumberOfTaskSlots.Get(c)
+	if dataPorts(c)[0].From != 0 && 1 < ports && ports < slots {
+		log.Warn("each job takes one port of the range, so fewer jobs than slots can run here; set a wider range",
 			"key", conf.TaskManagerDataBindPort.Key, "ports", ports, "slots", slots)
 	}
 	m := &TaskManager{storage: schemes, ownProcess: ownProcess}
@@ -139,7 +142,7 @@ func (m *TaskManager) start(c *conf.Config, log *slog.Logger) error {
 	cfg.Resource = core.ResourceID(name)
 	cfg.Host = address
 	cfg.DataHost, _, _ = net.SplitHostPort(address)
-	if bind := conf.TaskManagerDataBindPort.Get(c).All(); len(bind) == 1 && bind[0] != 0 {
+	if isFixed(conf.TaskManagerDataBindPort.Get(c)) {
 		cfg.DataPort = conf.TaskManagerDataPort.Get(c)
 	}
 	cfg.HandOffTimeout = conf.TaskManagerHandOffTimeout.Get(c)
@@ -169,7 +172,11 @@ func (m *TaskManager) start(c *conf.Config, log *slog.Logger) error {
 	}
 	cfg.Leader = func() (rpc.Address, <-chan struct{}) { return m.leader(dispatcher.EndpointName) }
 	cfg.OrphanTimeout = conf.HighAvailabilityOrphanTimeout.Get(c)
-	cfg.Listen = func() (net.Listener, error) { return listenData(c, bindHost) }
+	cfg.Listen = func() (net.Listener, error) { return listen(bindHost, dataPorts(c), conf.TaskManagerDataPort.Key) }
+	if isFixed(dataPorts(c)) {
+		m.dataPort = dataport.NewRouter(cfg.Listen, log)
+		cfg.ListenFor = m.dataPort.Listen
+	}
 	if cfg.LogDir, cfg.LogFile, cfg.OutFile, err = m.logs(c, name); err != nil {
 		return err
 	}
@@ -340,13 +347,9 @@ func dataPorts(c *conf.Config) conf.Ports {
 	return onePort(conf.TaskManagerDataPort.Get(c))
 }
 
-// listenData binds the data listener of a worker.
-func listenData(c *conf.Config, host string) (net.Listener, error) {
-	l, err := listen(host, dataPorts(c), conf.TaskManagerDataPort.Key)
-	if err != nil {
-		return nil, fmt.Errorf("%w; each job needs a port of its own: set a range in %s", err, conf.TaskManagerDataBindPort.Key)
-	}
-	return l, nil
+func isFixed(ports conf.Ports) bool {
+	all := ports.All()
+	return len(all) == 1 && all[0] != 0
 }
 
 // hardware describes this machine, or the container's part of it.
@@ -380,6 +383,9 @@ func (m *TaskManager) close(ctx context.Context) error {
 	}
 	if m.workers != nil {
 		errs = append(errs, m.workers.Close())
+	}
+	if m.dataPort != nil {
+		errs = append(errs, m.dataPort.Close())
 	}
 	if m.search != nil {
 		m.search.stop()

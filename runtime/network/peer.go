@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/frame"
 	"github.com/flink-go/flink-go/internal/retry"
+	"github.com/flink-go/flink-go/internal/sockopt"
 )
 
 // peer is another worker of the job, by its data address.
@@ -366,7 +367,7 @@ func (n *Network) welcome(nc net.Conn) error {
 	case h.from == "" || h.from == n.cfg.Address:
 		return refuse(fmt.Errorf("a worker at %q connects to %q", h.from, n.cfg.Address))
 	}
-	if hungUp(nc) {
+	if sockopt.HungUp(nc) {
 		// It waited in the listener's queue while this worker came up, and the peer has given it up for another one, which must
 		// not be replaced by this one.
 		return nc.Close()

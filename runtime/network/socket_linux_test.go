@@ -9,6 +9,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/frame"
+	"github.com/flink-go/flink-go/internal/sockopt"
 )
 
 // a consumer's worker dials anew as long as the producer's worker comes up. What it has given up waits before the
@@ -70,7 +71,7 @@ func TestSilentPeersAreGivenUp(t *testing.T) {
 	for c := range n.conns {
 		var limit int
 		var err error
-		control(c.nc, func(fd int) { limit, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT) })
+		sockopt.Control(c.nc, func(fd int) { limit, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT) })
 		if err != nil || limit != 12_000 {
 			t.Errorf("the system gives up after %d ms, %v; want 12000", limit, err)
 		}

@@ -51,8 +51,10 @@ type Config struct {
 	// has for it. nil: there is but one JobManager, and its jobs end with it.
 	Leader func() (dispatcher rpc.Address, changed <-chan struct{})
 	// Listen binds the data listener of a worker; nil binds a free TCP port of DataHost.
-	Listen  func() (net.Listener, error)
-	Workers Workers
+	Listen func() (net.Listener, error)
+	// ListenFor replaces Listen where the listener depends on the job.
+	ListenFor func(core.JobID) (net.Listener, error)
+	Workers   Workers
 	// Registry is what the JobManagers agree on. Programs reach its topics below TopicNamespace, see registry.Topics; nil: they have none.
 	Registry       registry.Registry
 	TopicNamespace string
@@ -83,6 +85,9 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Listen == nil {
 		host := c.DataHost
 		c.Listen = func() (net.Listener, error) { return net.Listen("tcp", net.JoinHostPort(host, "0")) }
+	}
+	if listen := c.Listen; c.ListenFor == nil {
+		c.ListenFor = func(core.JobID) (net.Listener, error) { return listen() }
 	}
 	for _, d := range []struct {
 		at  *time.Duration

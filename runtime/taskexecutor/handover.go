@@ -65,7 +65,7 @@ func (t *TaskExecutor) prepare(j *job, in *pb.PrepareWorkerRequest) *prepared {
 		return j.prepared
 	}
 	t.discardPrepared(j)
-	l, err := t.cfg.Listen()
+	l, err := t.cfg.ListenFor(j.id)
 	if err != nil {
 		t.log.Info("the next worker starts after the current one has ended", keyJob, j.id, keyCause, err)
 		return nil

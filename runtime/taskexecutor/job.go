@@ -106,7 +106,7 @@ func (t *TaskExecutor) listen(j *job) error {
 	if j.listener != nil {
 		return nil
 	}
-	l, err := t.cfg.Listen()
+	l, err := t.cfg.ListenFor(j.id)
 	if err != nil {
 		return core.E("bind the data listener of job", core.Internal, j.id.String(), err)
 	}

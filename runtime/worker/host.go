@@ -147,7 +147,8 @@ func encrypt(cfg *HostConfig) error {
 		return err
 	}
 	cfg.Listener = tls.NewListener(cfg.Listener, mutual)
-	dialer := &tls.Dialer{Config: mutual}
+	dialer := &tls.Dialer{Config: mutual.Clone()}
+	dialer.Config.ServerName = cfg.Submitted.ID.String() // a fixed data port is shared, and routed by this name
 	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
 		return dialer.DialContext(ctx, "tcp", address)
 	}

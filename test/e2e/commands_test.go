@@ -60,6 +60,7 @@ var commands = map[string]func(ts *testscript.TestScript, neg bool, args []strin
 	"expired": expired,
 
 	"loopback": loopback,
+	"freeport": freePortCmd,
 }
 
 // expired FROM TO writes a certificate that has expired into a new folder, for TaskManagers, by the authority in another one.
@@ -399,6 +400,16 @@ func capture(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("no match for %s in the last output", re)
 	}
 	ts.Setenv(args[0], found[len(found)-1])
+}
+
+// freePortCmd: freeport NAME sets a variable to an unused port.
+func freePortCmd(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 1 {
+		ts.Fatalf("usage: freeport NAME")
+	}
+	port, err := freePort()
+	ts.Check(err)
+	ts.Setenv(args[0], strconv.Itoa(port))
 }
 
 // countOf returns how many processes of a role there are.
