@@ -12,7 +12,7 @@ import (
 // upgradePeriod is the time from one upgrade to the next.
 func upgradePeriod(engineName string) time.Duration {
 	if engineName == engine {
-		return 7 * time.Second
+		return 8 * time.Second
 	}
 	return 20 * time.Second
 }

@@ -51,7 +51,7 @@ func (g *group) find(key *rawmem.Layout, k rawmem.Pointer, low uint32) (number u
 // insert adds a zero entry for a key that find did not find. The caller stores the key in it.
 func (g *group) insert(low uint32) (number uint32, entry rawmem.Pointer) {
 	if g.live >= len(g.slots)/4*3 {
-		g.grow()
+		g.resize(max(minSlots, 2*len(g.slots)))
 	}
 	mask := uint32(len(g.slots) - 1)
 	i := low & mask
@@ -85,9 +85,9 @@ func (g *group) entries(yield func(entry rawmem.Pointer) bool) {
 	}
 }
 
-// grow doubles the slots.
-func (g *group) grow() {
-	slots := make([]uint64, max(minSlots, 2*len(g.slots)))
+// resize moves the entries to n slots, a power of two.
+func (g *group) resize(n int) {
+	slots := make([]uint64, n)
 	mask := uint32(len(slots) - 1)
 	for _, s := range g.slots {
 		if s == 0 {

@@ -110,6 +110,7 @@ func (r *Rows) load(p *snapshot.Part, section int, was *Meta, allowNonRestored b
 	defer r.NoKey()
 	r.now = max(r.now, was.Now)
 	return p.Read(section, r.backend.owned, func(group int, payload []byte) error {
+		r.table.presize(group)
 		for at := 0; at < len(payload); {
 			n, err := row(group, payload[at:])
 			if err != nil {
@@ -152,6 +153,12 @@ func (v *Value) reader(was *State) (func(src []byte) (int, error), error) {
 	value, err := v.value.Reader(was.Value)
 	if err != nil {
 		return nil, err
+	}
+	if v.disk == nil && value.plain {
+		return func(src []byte) (int, error) {
+			_, to, _ := v.ref()
+			return v.value.codec.DecodeAt(src, to)
+		}, nil
 	}
 	return func(src []byte) (int, error) {
 		decoded, n, err := value.Read(src)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"math/bits"
 	"reflect"
 
 	"github.com/flink-go/flink-go/core"
@@ -36,6 +37,16 @@ func (t *table) groupOf(hash uint64) int {
 		panic(notOwnedError{i + t.owned.From, t.owned})
 	}
 	return i
+}
+
+// presize gives a key group that is about to be restored as many slots as the one before it needs. Keys spread evenly,
+// so this saves growing step by step, and it at most doubles the slots if they do not.
+func (t *table) presize(keyGroup int) {
+	i := keyGroup - t.owned.From
+	if i < 1 || i >= len(t.groups) || t.groups[i].slots != nil || t.groups[i-1].live == 0 {
+		return
+	}
+	t.groups[i].resize(max(minSlots, 1<<bits.Len(uint(t.groups[i-1].live*4/3))))
 }
 
 // notOwnedError means that the program's key selector returned different keys for one record.

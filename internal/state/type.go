@@ -115,6 +115,8 @@ type Reader struct {
 	typ     *Type
 	decoder *serde.Reader
 	decoded any
+	at      rawmem.Pointer // of decoded
+	plain   bool           // the stored bytes are the value's memory
 }
 
 // Reader returns the reader of values written with the schema was.
@@ -129,13 +131,18 @@ func (t *Type) newReader(decoder *serde.Reader, err error) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{t, decoder, t.New()}, nil
+	at := t.layout.New(1)
+	return &Reader{t, decoder, t.layout.Box(at), at, t.codec.Plain() && !decoder.Migrates()}, nil
 }
 
 // Read decodes the first n bytes of src. v is valid until the next call and may point into src.
 func (r *Reader) Read(src []byte) (v any, n int, err error) {
-	r.typ.Zero(r.decoded)
-	n, err = r.decoder.Decode(src, r.decoded)
+	if r.plain {
+		n, err = r.typ.codec.DecodeAt(src, r.at)
+		return r.decoded, n, err
+	}
+	r.typ.layout.Clear(r.at, 1)
+	n, err = r.decoder.DecodeAt(src, r.at)
 	return r.decoded, n, err
 }
 

@@ -362,6 +362,7 @@ type WorkerStart struct {
 	DataAddress   string                 `protobuf:"bytes,4,opt,name=data_address,json=dataAddress,proto3" json:"data_address,omitempty"`                                              // where its inherited listener is reached
 	Slots         int32                  `protobuf:"varint,5,opt,name=slots,proto3" json:"slots,omitempty"`                                                                            // slots of the job on this TaskManager: GOMAXPROCS, GOMEMLIMIT follow
 	DataSecret    []byte                 `protobuf:"bytes,6,opt,name=data_secret,json=dataSecret,proto3" json:"data_secret,omitempty"`                                                 // what it shows to other workers of the job and wants to be shown; never logged
+	WarmHeapBytes int64                  `protobuf:"varint,7,opt,name=warm_heap_bytes,json=warmHeapBytes,proto3" json:"warm_heap_bytes,omitempty"`                                     // heap to map before it is ready, because it is about to restore state
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -436,6 +437,13 @@ func (x *WorkerStart) GetDataSecret() []byte {
 		return x.DataSecret
 	}
 	return nil
+}
+
+func (x *WorkerStart) GetWarmHeapBytes() int64 {
+	if x != nil {
+		return x.WarmHeapBytes
+	}
+	return 0
 }
 
 type WorkerStop struct {
@@ -1143,7 +1151,7 @@ const file_rpc_proto_worker_proto_rawDesc = "" +
 	"processors\"]\n" +
 	"\x10WorkerInspection\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x129\n" +
-	"\arequest\x18\x02 \x01(\v2\x1f.flinkgo.v1.InspectTasksRequestR\arequest\"\x93\x02\n" +
+	"\arequest\x18\x02 \x01(\v2\x1f.flinkgo.v1.InspectTasksRequestR\arequest\"\xbb\x02\n" +
 	"\vWorkerStart\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\fR\x05jobId\x12\x1b\n" +
 	"\tjob_graph\x18\x02 \x01(\fR\bjobGraph\x12;\n" +
@@ -1151,7 +1159,8 @@ const file_rpc_proto_worker_proto_rawDesc = "" +
 	"\fdata_address\x18\x04 \x01(\tR\vdataAddress\x12\x14\n" +
 	"\x05slots\x18\x05 \x01(\x05R\x05slots\x12\x1f\n" +
 	"\vdata_secret\x18\x06 \x01(\fR\n" +
-	"dataSecret\x1a9\n" +
+	"dataSecret\x12&\n" +
+	"\x0fwarm_heap_bytes\x18\a \x01(\x03R\rwarmHeapBytes\x1a9\n" +
 	"\vConfigEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\" \n" +

@@ -192,7 +192,7 @@ func (t *TaskExecutor) startWorker(j *job, graph []byte, l net.Listener, blobs s
 	w := &workerEntry{t: t, job: j, number: j.workers, slots: len(j.allocs)}
 	j.workers++
 	t.running[w] = struct{}{}
-	w.worker = t.cfg.Workers.Start(WorkerSpec{
+	spec := WorkerSpec{
 		Job:         j.id,
 		Graph:       graph,
 		Blobs:       t.cfg.Service.Blob(rpc.Address{Server: blobs, Endpoint: "blob"}),
@@ -204,7 +204,11 @@ func (t *TaskExecutor) startWorker(j *job, graph []byte, l net.Listener, blobs s
 		DataAddress: t.dataAddress(l),
 		Secret:      secret,
 		Registry:    t.topics(j.id),
-	}, w)
+	}
+	if j.worker != nil {
+		spec.Predecessor = j.worker.worker
+	}
+	w.worker = t.cfg.Workers.Start(spec, w)
 	return w
 }
 

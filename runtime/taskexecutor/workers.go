@@ -35,6 +35,8 @@ type WorkerSpec struct {
 	// Registry is the part of the cluster's registry that the job may use; nil: there is none.
 	Registry registry.Registry
 	Secret   []byte // what peers must show at Listener; not for logs, arguments or environments
+	// Predecessor is the running worker whose tasks this one is to take over, or nil.
+	Predecessor Worker
 }
 
 // WorkerEvents is told what happens with a worker. Its methods may be called from any goroutine; they do not block,

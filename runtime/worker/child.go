@@ -199,6 +199,7 @@ func serve(ctx context.Context, conn net.Conn, listener net.Listener, compiled *
 		return exitRefused
 	}
 	s.host = host
+	warmHeap(hello.GetWarmHeapBytes())
 	s.sender.Send(&pb.FromWorker{Message: &pb.FromWorker_Ready{Ready: &pb.WorkerReady{}}})
 	stopReading := context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })
 	defer stopReading()

@@ -72,13 +72,15 @@ func newChild(l *Launcher, spec taskexecutor.WorkerSpec, events taskexecutor.Wor
 	// A socket that breaks means that the process is gone, which its exit tells better.
 	c.sender = worker.NewSender(w, func(error) {})
 	c.sender.Send(&pb.ToWorker{Message: &pb.ToWorker_Start{Start: &pb.WorkerStart{
-		JobId:       spec.Job.Bytes(),
-		JobGraph:    spec.Graph,
-		Config:      spec.Settings,
-		DataAddress: spec.DataAddress,
-		DataSecret:  spec.Secret,
-		Slots:       int32(spec.Slots),
+		JobId:         spec.Job.Bytes(),
+		JobGraph:      spec.Graph,
+		Config:        spec.Settings,
+		DataAddress:   spec.DataAddress,
+		DataSecret:    spec.Secret,
+		Slots:         int32(spec.Slots),
+		WarmHeapBytes: warmHeap(spec.Predecessor),
 	}}})
+	c.spec.Predecessor = nil // or every worker would keep all earlier ones alive
 	return c
 }
 

@@ -45,6 +45,29 @@ func (c *child) memoryLimit(slots int) int64 {
 // softLimit is GOMEMLIMIT. The rest is for what the Go runtime does not count: thread stacks, binary, kernel buffers.
 func softLimit(limit int64) int64 { return limit - limit/10 }
 
+// warmHeap is how much heap the successor of a worker maps in advance.
+func warmHeap(predecessor taskexecutor.Worker) int64 {
+	c, ok := predecessor.(*child)
+	if !ok {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.process == nil {
+		return 0
+	}
+	resident, _ := memoryOf(c.process.Pid)
+	return warmHeapFor(resident, c.memoryLimit(c.slots))
+}
+
+// warmHeapFor is what the running worker uses, within bounds: both workers hold their memory at the same time.
+func warmHeapFor(resident, limit int64) int64 {
+	if resident > limit/2 {
+		return 0
+	}
+	return min(resident, limit/8, 1<<30)
+}
+
 var _ taskexecutor.Resizable = (*child)(nil)
 
 // Resize implements taskexecutor.Resizable.

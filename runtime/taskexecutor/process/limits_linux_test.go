@@ -143,3 +143,18 @@ func TestDelegationOfCgroupV2(t *testing.T) {
 		}
 	}
 }
+
+func TestWarmHeapLeavesRoomForTheRunningWorker(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct{ resident, limit, want int64 }{
+		{100, 2048, 100},
+		{400, 1024, 128},
+		{600, 1024, 0},
+		{8000, 64000, 1024},
+		{100, 0, 0}, // an unknown limit
+	} {
+		if got := warmHeapFor(c.resident*mib, c.limit*mib); got != c.want*mib {
+			t.Errorf("%d of %d MiB in use: %d MiB, want %d", c.resident, c.limit, got/mib, c.want)
+		}
+	}
+}
