@@ -19,6 +19,9 @@ type Counter struct {
 // Add adds n. Only the task's goroutine calls it.
 func (c *Counter) Add(n int64) { c.n += n }
 
+// Variable returns what Add adds to, for code in which Add is not inlined. Only the task's goroutine uses it.
+func (c *Counter) Variable() *int64 { return &c.n }
+
 // Value returns the count. Only the task's goroutine calls it.
 func (c *Counter) Value() int64 { return c.n }
 

@@ -33,7 +33,7 @@ type Base struct {
 	active  *int32
 	index   int32
 	out     Receiver
-	emitted *operator.Counter
+	emitted *int64
 	sides   []*Side
 	outputs records.Controls
 	key     any // see selectKey
@@ -70,7 +70,7 @@ func NewBase(op *operator.Context, inputs []Input) (*Base, error) {
 	}
 	b := &Base{
 		Op: op, Inputs: inputs, Timestamp: operator.NoTimestamp, CurrentWatermark: operator.NoTimestamp,
-		active: op.Active, index: op.Index, emitted: op.Emitted,
+		active: op.Active, index: op.Index, emitted: op.Emitted.Variable(),
 	}
 	key := inputs[0].Key
 	if key == nil {
@@ -108,7 +108,7 @@ func (b *Base) AddSide(name string, slot any, out Receiver) {
 func (b *Base) WithOutput(t *Type, node any) *Base {
 	inner := *b
 	inner.SetOutput(t, node)
-	inner.emitted = new(operator.Counter)
+	inner.emitted = new(int64)
 	for _, s := range b.sides {
 		inner.AddSide(s.name, s.Slot, s.out)
 	}
@@ -124,12 +124,15 @@ func (b *Base) Begin(ts int64) {
 	b.Timestamp, b.about = ts, nil
 }
 
+// HashOwn is Hash without the type check, for a key variable of the operator itself.
+func (b *Base) HashOwn(key any) uint64 { return b.hashAt(rawmem.Address(key)) }
+
 // About sets the key that error messages name until the next Begin.
 func (b *Base) About(key any) { b.about = key }
 
 // Emit sends *v to the main output. The consumer may overwrite *v, but see Ownership for what *v refers to.
 func (b *Base) Emit(v any, ts int64) {
-	b.emitted.Add(1)
+	*b.emitted++
 	b.out.Record(v, ts)
 	b.Enter()
 }

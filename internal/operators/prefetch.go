@@ -4,7 +4,7 @@ import backend "github.com/flink-go/flink-go/internal/state"
 
 // Prefetch loads the entries for a batch of the first input into the cache.
 func (b *Base) Prefetch(p *backend.Prefetcher, store *backend.Store, batch Batch) {
-	if !p.Begin(store) {
+	if !p.Begin(store, b.hashAt) {
 		return
 	}
 	b.Begin(b.Timestamp) // the key selector is user code
@@ -14,5 +14,5 @@ func (b *Base) Prefetch(p *backend.Prefetcher, store *backend.Store, batch Batch
 		key.Select(b.key, v)
 		p.Add(b.key)
 	}
-	p.Load(b.hashAt)
+	p.Load()
 }

@@ -55,7 +55,7 @@ type typedSink[T any] struct {
 }
 
 func (n *typedSink[T]) Record(v *T, ts int64) {
-	n.sink.base.Enter()
+	*n.sink.base.active = n.sink.base.index
 	n.sink.dirty = true
 	if n.timed != nil {
 		n.sink.check(n.timed.WriteTimed(v, ts))

@@ -11,7 +11,8 @@ import (
 
 // The stateless operators are generic: they cost so little that a conversion per record would show. Their scratch
 // values are fields, because a local variable whose address goes to an interface is an allocation. Each constructor
-// returns an operator.Node[T].
+// returns an operator.Node[T]. They repeat the body of Base.Enter, because they are compiled in the job's package, which
+// does not inline the functions of this one.
 
 // Bypass takes a pointer to an operator's reference to its output, see records.Bypass.
 func Bypass(output any) { records.Bypass(output) }
@@ -34,7 +35,7 @@ func Map[T, U any](b *Base, f func(T) U) any {
 }
 
 func (n *mapOperator[T, U]) Record(v *T, ts int64) {
-	n.base.Enter()
+	*n.base.active = n.base.index
 	n.result = n.f(*v)
 	n.out.Record(&n.result, ts)
 }
@@ -57,7 +58,7 @@ func MapRef[T, U any](b *Base, f func(*T) U) any {
 }
 
 func (n *mapRefOperator[T, U]) Record(v *T, ts int64) {
-	n.base.Enter()
+	*n.base.active = n.base.index
 	n.result = n.f(v)
 	n.out.Record(&n.result, ts)
 }
@@ -77,9 +78,9 @@ func Filter[T any](b *Base, keep func(T) bool) any {
 }
 
 func (n *filterOperator[T]) Record(v *T, ts int64) {
-	n.base.Enter()
+	*n.base.active = n.base.index
 	if n.keep(*v) {
-		n.base.emitted.Add(1)
+		*n.base.emitted++
 		n.out.Record(v, ts)
 	}
 }
@@ -101,9 +102,9 @@ func FilterRef[T any](b *Base, keep func(*T) bool) any {
 }
 
 func (n *filterRefOperator[T]) Record(v *T, ts int64) {
-	n.base.Enter()
+	*n.base.active = n.base.index
 	if n.keep(v) {
-		n.base.emitted.Add(1)
+		*n.base.emitted++
 		n.out.Record(v, ts)
 	}
 }
@@ -123,7 +124,7 @@ func Update[T any](b *Base, change func(*T)) any {
 }
 
 func (n *updateOperator[T]) Record(v *T, ts int64) {
-	n.base.Enter()
+	*n.base.active = n.base.index
 	n.change(v)
 	n.out.Record(v, ts)
 }
@@ -143,9 +144,9 @@ func Pick[T, U any](b *Base, part func(*T) *U) any {
 }
 
 func (n *pickOperator[T, U]) Record(v *T, ts int64) {
-	n.base.Enter()
+	*n.base.active = n.base.index
 	if u := n.part(v); u != nil {
-		n.base.emitted.Add(1)
+		*n.base.emitted++
 		n.out.Record(u, ts)
 	}
 }
@@ -158,9 +159,9 @@ func Emitter[U any](b *Base) func(U) {
 	Bypass(&out)
 	return func(u U) {
 		*result = u
-		b.emitted.Add(1)
+		*b.emitted++
 		out.Record(result, b.Timestamp)
-		b.Enter()
+		*b.active = b.index
 	}
 }
 
@@ -180,11 +181,11 @@ func FlatMap[T, U any](b *Base, f func(T) iter.Seq[U]) any {
 }
 
 func (n *flatMapOperator[T, U]) Record(v *T, ts int64) {
-	n.base.Enter()
+	*n.base.active = n.base.index
 	for n.result = range n.f(*v) {
-		n.base.emitted.Add(1)
+		*n.base.emitted++
 		n.out.Record(&n.result, ts)
-		n.base.Enter()
+		*n.base.active = n.base.index
 	}
 }
 
@@ -203,7 +204,7 @@ func FlatMapRef[T, U any](b *Base, f func(*T, func(U)) error) any {
 }
 
 func (n *flatMapRefOperator[T, U]) Record(v *T, ts int64) {
-	n.base.Enter()
+	*n.base.active = n.base.index
 	n.base.Timestamp = ts
 	if err := n.f(v, n.emit); err != nil {
 		n.base.Fail(err)

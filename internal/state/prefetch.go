@@ -2,14 +2,18 @@ package state
 
 import "github.com/flink-go/flink-go/internal/rawmem"
 
-// prefetchFrom is the number of keys from which a store no longer stays in a core's cache beside the records.
-const prefetchFrom = 1024
+// The numbers of keys from which prefetching saves more than selecting and hashing each key twice costs. A string key
+// takes one more cache miss than a key that lies in its entry.
+const (
+	prefetchStringsFrom = 1 << 10
+	prefetchFrom        = 1 << 17
+)
 
-// Prefetcher loads the entries of many string keys into the cache before they are used. One lookup after the other
-// waits for the slot, the entry and the key's bytes; in the tight loops here those cache misses overlap. For keys that
-// lie in the entry it costs as much as it saves.
+// Prefetcher loads the entries of many keys into the cache before they are used. One lookup after the other waits for
+// the slot, the entry and a string's bytes; in the tight loops here those cache misses overlap.
 type Prefetcher struct {
 	table   *table
+	hash    func(rawmem.Pointer) uint64
 	keys    []string
 	lookups []lookup
 	sum     byte // keeps the compiler from removing the loads
@@ -22,30 +26,41 @@ type lookup struct {
 	entry rawmem.Pointer
 }
 
-// Begin starts a round for s, and reports whether that is worthwhile.
-func (p *Prefetcher) Begin(s *Store) bool {
-	if s.live < prefetchFrom || !s.key.layout.IsString() {
+// Begin starts a round for s, and reports whether that is worthwhile. hash is that of the key at an address.
+func (p *Prefetcher) Begin(s *Store, hash func(rawmem.Pointer) uint64) bool {
+	if s.live < prefetchStringsFrom || s.live < prefetchFrom && !s.key.layout.IsString() {
 		return false
 	}
-	p.table = &s.table
+	p.table, p.hash = &s.table, hash
 	return true
 }
 
 // Add adds the key that k points to.
-func (p *Prefetcher) Add(k any) { p.keys = append(p.keys, *(*string)(p.table.key.layout.Unbox(k))) }
+func (p *Prefetcher) Add(k any) {
+	if key := &p.table.key.layout; key.IsString() {
+		p.keys = append(p.keys, *(*string)(key.Unbox(k)))
+	} else {
+		p.addLookup(key.Unbox(k))
+	}
+}
 
-// Load ends the round. hash is that of the key at an address.
-func (p *Prefetcher) Load(hash func(rawmem.Pointer) uint64) {
-	all, sum := p.lookups, p.sum
+func (p *Prefetcher) addLookup(key rawmem.Pointer) {
+	h := p.hash(key)
+	if g := &p.table.groups[p.table.groupOf(h)]; g.live > 0 {
+		p.lookups = append(p.lookups, lookup{group: g, low: uint32(h)})
+	}
+}
+
+// Load ends the round.
+func (p *Prefetcher) Load() {
+	sum := p.sum
 	for _, key := range p.keys { // another core has written them
 		sum += firstByte(key)
 	}
 	for i := range p.keys {
-		h := hash(rawmem.Pointer(&p.keys[i]))
-		if g := &p.table.groups[p.table.groupOf(h)]; g.live > 0 {
-			all = append(all, lookup{group: g, low: uint32(h)})
-		}
+		p.addLookup(rawmem.Pointer(&p.keys[i]))
 	}
+	all := p.lookups
 	for i := range all {
 		l := &all[i]
 		l.slot = l.group.slots[l.low&uint32(len(l.group.slots)-1)]
@@ -60,7 +75,11 @@ func (p *Prefetcher) Load(hash func(rawmem.Pointer) uint64) {
 		}
 	}
 	for i := range found {
-		sum += firstByte(*(*string)(found[i].entry))
+		if len(p.keys) > 0 {
+			sum += firstByte(*(*string)(found[i].entry))
+		} else {
+			sum += *(*byte)(found[i].entry)
+		}
 	}
 	clear(all)
 	clear(p.keys)

@@ -11,30 +11,40 @@ import (
 
 func TestPrefetchLeavesTheStoreUnchanged(t *testing.T) {
 	type name string
-	const keys = 3 * prefetchFrom
-	s, err := NewTable(core.KeyGroupRange{To: 4096}, 4096, reflect.TypeFor[name](), reflect.TypeFor[int]())
+	t.Run("string", func(t *testing.T) {
+		testPrefetch(t, 3*prefetchStringsFrom, func(i int) *name {
+			return new(name(strconv.Itoa(i)[1:] + strconv.Itoa(i)[:min(i, 1)])) // 0 is ""
+		})
+	})
+	t.Run("pair", func(t *testing.T) {
+		testPrefetch(t, 2*prefetchFrom, func(i int) *[2]int32 { return &[2]int32{int32(i), 7} })
+	})
+}
+
+func testPrefetch[K any](t *testing.T, keys int, key func(int) *K) {
+	s, err := NewTable(core.KeyGroupRange{To: 4096}, 4096, reflect.TypeFor[K](), reflect.TypeFor[int]())
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := func(i int) *name { return new(name(strconv.Itoa(i)[1:] + strconv.Itoa(i)[:min(i, 1)])) } // 0 is ""
+	hash := func(k rawmem.Pointer) uint64 { return s.key.Hash((*K)(k)) }
 	var p Prefetcher
-	if p.Begin(s) {
+	if p.Begin(s, hash) {
 		t.Error("an empty store is prefetched")
 	}
 	for i := 0; i < keys; i += 2 {
 		v, _ := s.Ref(key(i), s.key.Hash(key(i)))
 		*v.(*int) = i
 	}
-	round := func(all []*name) {
-		if !p.Begin(s) {
+	round := func(all []*K) {
+		if !p.Begin(s, hash) {
 			t.Fatal("a large store is not prefetched")
 		}
 		for _, k := range all {
 			p.Add(k)
 		}
-		p.Load(func(k rawmem.Pointer) uint64 { return s.key.Hash((*name)(k)) })
+		p.Load()
 	}
-	var all []*name // present and absent ones, also of empty key groups
+	var all []*K // present and absent ones, also of empty key groups
 	for i := range keys {
 		all = append(all, key(i))
 	}
@@ -43,7 +53,7 @@ func TestPrefetchLeavesTheStoreUnchanged(t *testing.T) {
 	}
 	for i, k := range all {
 		if v, present := s.Get(k, s.key.Hash(k)).(*int); present != (i%2 == 0) || present && *v != i {
-			t.Fatalf("key %q: present %v, value %v", *k, present, v)
+			t.Fatalf("key %v: present %v, value %v", *k, present, v)
 		}
 	}
 }

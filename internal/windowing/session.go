@@ -75,7 +75,7 @@ func (n *sessionOperator) Record(v any, ts int64) {
 	}
 	n.inputs[0].selectKey(n.key, v)
 	n.About(n.key)
-	n.rows.SetKey(n.key, n.Hash(n.key))
+	n.rows.SetKey(n.key, n.HashOwn(n.key))
 	switch last, isNew := n.sessions.load(); {
 	case isNew && n.gone(end):
 		n.sessions.clear()

@@ -111,7 +111,7 @@ func (n *sliceOperator) Record(v any, ts int64) {
 	}
 	n.inputs[0].selectKey(n.key, v)
 	n.About(n.key)
-	hash, passed := n.Hash(n.key), n.passed
+	hash, passed := n.HashOwn(n.key), n.passed
 	if n.ahead != nil {
 		if passed = max(passed, n.passedBefore(hash)); n.gone(&n.current, passed) {
 			n.dropLate(&n.inputs[0], v, n.weight(v), ts, passed)
