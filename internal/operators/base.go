@@ -124,7 +124,7 @@ func (b *Base) Begin(ts int64) {
 	b.Timestamp, b.about = ts, nil
 }
 
-// HashOwn is Hash without the type check, for a key variable of the operator itself.
+// HashOwn is Hash without the type check, for keys in the operator's own variables and stores.
 func (b *Base) HashOwn(key any) uint64 { return b.hashAt(rawmem.Address(key)) }
 
 // About sets the key that error messages name until the next Begin.

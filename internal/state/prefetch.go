@@ -6,7 +6,7 @@ import "github.com/flink-go/flink-go/internal/rawmem"
 // takes one more cache miss than a key that lies in its entry.
 const (
 	prefetchStringsFrom = 1 << 10
-	prefetchFrom        = 1 << 17
+	prefetchFrom        = 1 << 18
 )
 
 // Prefetcher loads the entries of many keys into the cache before they are used. One lookup after the other waits for

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"math"
 	"reflect"
 
 	"github.com/flink-go/flink-go/core"
@@ -70,6 +71,14 @@ func (s *Store) Ref(k any, hash uint64) (v any, isNew bool) {
 		return s.disk.Ref(k, hash)
 	}
 	g, key := s.groupOf(hash), s.key.layout.Unbox(k)
+	if group := &s.groups[g]; s.key.layout.IsWord() && s.capture == nil && group.live > 0 {
+		// The usual case of find, without a call: the key is in the first slot that it may be in.
+		if slot := group.slots[hash&uint64(len(group.slots)-1)]; slot != 0 && slot>>32 == hash&math.MaxUint32 {
+			if e := group.at(uint32(slot) - 1); *(*uint64)(e) == *(*uint64)(key) {
+				return s.valueOf(e), false
+			}
+		}
+	}
 	number, e := s.groups[g].find(&s.key.layout, key, uint32(hash))
 	isNew = e == nil
 	if s.capture != nil {

@@ -60,7 +60,14 @@ func (t *Type) New() any { return t.layout.Box(t.layout.New(1)) }
 func (t *Type) NewScratch() any { return rawmem.NewScratch(t.layout.Type()) }
 
 // Assign does *dst = *src.
-func (t *Type) Assign(dst, src any) { t.layout.Copy(t.layout.Unbox(dst), t.layout.Unbox(src)) }
+func (t *Type) Assign(dst, src any) {
+	to, from := t.layout.Unbox(dst), t.layout.Unbox(src)
+	if t.layout.IsWord() { // counts and IDs save a call
+		*(*uint64)(to) = *(*uint64)(from)
+		return
+	}
+	t.layout.Copy(to, from)
+}
 
 // Zero sets *v to the zero T.
 func (t *Type) Zero(v any) { t.layout.Clear(t.layout.Unbox(v), 1) }

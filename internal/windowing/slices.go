@@ -299,7 +299,7 @@ func (n *sliceOperator) span(w Window) (from, to int) {
 
 // mergeInto merges the accumulator of a key into n.into.
 func (n *sliceOperator) mergeInto(k, acc any) bool {
-	if into, isNew := n.into.Ref(k, n.Hash(k)); isNew {
+	if into, isNew := n.into.Ref(k, n.HashOwn(k)); isNew {
 		n.fold.copy(into, acc)
 	} else {
 		n.fold.mergeCopy(into, acc)
