@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -17,9 +16,6 @@ import (
 
 // The walk-through of docs/kubernetes.md.
 func TestKafkaToS3(t *testing.T) {
-	if os.Getenv("FLINKGO_E2E_LONG") == "" {
-		t.Skip("set FLINKGO_E2E_LONG=1 to start Kafka beside Kubernetes")
-	}
 	t.Parallel()
 	c := newNamespace(t).perJob("totals")
 	const brokers = node + ":9092"
