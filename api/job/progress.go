@@ -51,7 +51,7 @@ func (p *progress) update(now rest.Progress) {
 	failure := failureLine(now.Failure)
 	again := failure == failureLine(p.last.Failure)
 	// The live line is cut at the terminal's width, and the driver's explanation is at its end.
-	if p.live && now.Waiting != p.last.Waiting && strings.Contains(now.Waiting, "cannot start a slot") {
+	if p.live && now.Waiting != p.last.Waiting && now.SlotFailure() {
 		p.done()
 		_, _ = fmt.Fprintf(p.out, "%s waits for %s\n", now.Name, failureLine(now.Waiting))
 	}

@@ -1,6 +1,10 @@
 package rest
 
-import "github.com/flink-go/flink-go/core"
+import (
+	"strings"
+
+	"github.com/flink-go/flink-go/core"
+)
 
 // Errors is the body of every answer that is an error. Flink's client takes an answer as an error only if it has this
 // one field.
@@ -279,6 +283,9 @@ type Progress struct {
 	// Failure is why it failed, or why it last restarted.
 	Failure string `json:"failure,omitempty"`
 }
+
+// SlotFailure tells whether the job waits for a slot that cannot be started. Waiting has the cause.
+func (p Progress) SlotFailure() bool { return strings.Contains(p.Waiting, "cannot start a slot") }
 
 // BlobInfo is GET /blobs/:key, a path of flink-go: the JobManager has a binary of this content.
 type BlobInfo struct {

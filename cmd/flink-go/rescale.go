@@ -62,12 +62,27 @@ func (a *app) rescale(ctx context.Context, id core.JobID, parallelism int, detac
 		return a.outcome(outcome{Job: id, Trigger: trigger, Parallelism: parallelism})
 	}
 	a.say("Waiting for response...")
-	_, err = client.Await(ctx, "rescale job", id.String(), func(ctx context.Context) (rest.Operation, error) {
-		return client.Rescaling(ctx, id, trigger)
-	})
-	if err != nil {
+	if err := a.awaitMove(ctx, client, "rescale job", id, trigger, client.Rescaling); err != nil {
 		return failed(err)
 	}
 	a.say("Rescaled job %s. Its new parallelism is %d.", id, parallelism)
 	return a.outcome(outcome{Job: id, Parallelism: parallelism})
+}
+
+// awaitMove waits for a rescale, an upgrade or a rollback, and prints why the job does not get its new slots.
+func (a *app) awaitMove(
+	ctx context.Context, client *rest.Client, op string, id core.JobID, trigger string,
+	poll func(context.Context, core.JobID, string) (rest.Operation, error),
+) error {
+	report := a.slotFailureReporter()
+	_, err := client.Await(ctx, op, id.String(), func(ctx context.Context) (rest.Operation, error) {
+		o, err := poll(ctx, id, trigger)
+		if err == nil && o.Status.ID != rest.Completed {
+			if p, err := client.Progress(ctx, id); err == nil { // the next poll reports a cluster that is gone
+				report(p)
+			}
+		}
+		return o, err
+	})
+	return err
 }

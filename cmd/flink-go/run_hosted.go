@@ -94,7 +94,8 @@ func (a *app) awaitTasks(ctx context.Context, job core.JobID, perJob bool) error
 		return err
 	}
 	defer client.Close()
-	for began, said := time.Now(), ""; perJob || time.Since(began) < sessionPatience; {
+	report := a.slotFailureReporter()
+	for began := time.Now(); perJob || time.Since(began) < sessionPatience; {
 		p, err := client.Progress(ctx, job)
 		switch {
 		case err != nil:
@@ -103,15 +104,24 @@ func (a *app) awaitTasks(ctx context.Context, job core.JobID, perJob bool) error
 			return fmt.Errorf("job %s has failed: %s", job, p.Failure)
 		case p.State.Terminal() || hasStarted(p):
 			return nil
-		case p.Waiting != said && strings.Contains(p.Waiting, "cannot start a slot"):
-			said = p.Waiting
-			_, _ = fmt.Fprintf(a.err, "The job waits for %s\n", printable(said))
 		}
+		report(p)
 		if err := retry.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// slotFailureReporter returns a function that prints each new reason why a job's slots do not start.
+func (a *app) slotFailureReporter() func(rest.Progress) {
+	said := ""
+	return func(p rest.Progress) {
+		if p.SlotFailure() && p.Waiting != said {
+			said = p.Waiting
+			_, _ = fmt.Fprintf(a.err, "The job waits for %s\n", printable(said))
+		}
+	}
 }
 
 // hasStarted tells whether a job has had its slots.

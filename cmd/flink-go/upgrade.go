@@ -207,10 +207,7 @@ func (a *app) awaitSwitch(ctx context.Context, client *rest.Client, op string, i
 		a.say("Triggered with triggerId %s.", trigger)
 		return a.outcome(outcome{Job: id, Trigger: trigger})
 	}
-	_, err := client.Await(ctx, op, id.String(), func(ctx context.Context) (rest.Operation, error) {
-		return client.Upgrade(ctx, id, trigger)
-	})
-	if err != nil {
+	if err := a.awaitMove(ctx, client, op, id, trigger, client.Upgrade); err != nil {
 		return withoutEcho(err)
 	}
 	versions, err := client.Versions(ctx, id)

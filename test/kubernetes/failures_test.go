@@ -86,3 +86,19 @@ func TestFailedLaunchIsExplainedAndLeavesNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestRescaleExplainsMissingCapacity(t *testing.T) {
+	t.Parallel()
+	c := newNamespace(t).perJob("growing")
+	c.apply(quota("pods: 2"))
+	c.kubectl("wait", "resourcequota/small", "--for=jsonpath={.status.used}", "--timeout", patience.String())
+	job := c.outcome("run", "-d", binary("counter"), "-out", c.url("out")).Job
+	c.awaitTasks("output", 1)
+
+	rescale := c.start(c.args("rescale", "-p", "2", job)...)
+	c.await("the explanation", func() error { return contains(rescale.String(), "exceeded quota: small") })
+	c.kubectl("delete", "resourcequota/small")
+	c.check(rescale.wait())
+	c.flinkGo("cancel", job)
+	c.await("the end of the cluster", c.leftovers)
+}
