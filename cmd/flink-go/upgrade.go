@@ -127,6 +127,10 @@ func (a *app) upgrade(ctx context.Context, id core.JobID, args []string, f runFl
 	} else if args[1] == "--" { // alone, it removes the job's arguments
 		args = slices.Delete(args, 1, 2)
 	}
+	inherited, err := notOverridden(old.Withheld, settings)
+	if err != nil {
+		return err
+	}
 	environ, err := a.upgradeEnviron(old, settings, f.env)
 	if err != nil {
 		return err
@@ -137,10 +141,8 @@ func (a *app) upgrade(ctx context.Context, id core.JobID, args []string, f runFl
 	}
 	next.ID = id
 	// The job's own value outranks this machine's configuration, also where the cluster has withheld it.
-	for _, key := range old.Withheld {
-		if !slices.ContainsFunc(settings, func(s string) bool { return settingKey(s) == key }) {
-			delete(next.Program.Settings, key)
-		}
+	for _, key := range inherited {
+		delete(next.Program.Settings, key)
 	}
 	a.say("Upgrading job %s.", id)
 	trigger, err := client.TriggerUpgrade(ctx, next, binary, how.UpgradeOptions)
@@ -150,9 +152,24 @@ func (a *app) upgrade(ctx context.Context, id core.JobID, args []string, f runFl
 	return a.awaitSwitch(ctx, client, "upgrade job", id, trigger, how.detached)
 }
 
-func settingKey(setting string) string {
-	key, _, _ := strings.Cut(setting, "=")
-	return strings.TrimSpace(key)
+// notOverridden returns the withheld keys that the settings of the command line leave as they are.
+func notOverridden(withheld, settings []string) ([]string, error) {
+	kept := slices.Clone(withheld)
+	var part string // a single job parameter
+	parameters := conf.PipelineGlobalJobParameters.Key
+	for _, setting := range settings {
+		key, _, _ := strings.Cut(setting, "=")
+		key = strings.TrimSpace(key)
+		kept = slices.DeleteFunc(kept, func(k string) bool { return k == key })
+		if strings.HasPrefix(key, parameters+".") {
+			part = key
+		}
+	}
+	if part != "" && slices.Contains(kept, parameters) {
+		return nil, usage("The cluster does not reveal the job's parameters, so %s cannot be added to them: "+
+			"give all parameters with -D %s=a:1,b:2.", printable(part), parameters)
+	}
+	return kept, nil
 }
 
 // upgradeEnviron is the environment of the new program: the settings and forwarded variables of the job, overridden by

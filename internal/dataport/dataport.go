@@ -171,7 +171,7 @@ func (r *Router) route(peer net.Conn) (worker net.Conn, head []byte, err error) 
 	if err := peer.SetReadDeadline(time.Now().Add(routeTimeout)); err != nil {
 		return nil, nil, err
 	}
-	job, head, err := readJob(peer)
+	job, head, err := readJob(r.ctx, peer)
 	if err == nil {
 		err = peer.SetReadDeadline(time.Time{})
 	}

@@ -25,7 +25,8 @@ func must[T any](v T, err error) T {
 }
 
 func newRouter(t *testing.T) *Router {
-	r := NewRouter(func() (net.Listener, error) { return net.Listen("tcp", "127.0.0.1:0") }, slog.New(slog.DiscardHandler))
+	bind := func() (net.Listener, error) { return net.Listen("tcp", "127.0.0.1:0") }
+	r := NewRouter(bind, slog.New(slog.DiscardHandler))
 	t.Cleanup(func() {
 		if err := r.Close(); err != nil {
 			t.Error(err)

@@ -2,6 +2,7 @@ package dataport
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -16,8 +17,8 @@ import (
 const tlsHandshake = 22
 
 // readJob reads from conn until it knows the job, and returns all that it has read. A greeting begins with the job's
-// ID, and a TLS client sends it as the server name. The ID is zero if that name is none.
-func readJob(conn net.Conn) (job core.JobID, head []byte, err error) {
+// ID, and a TLS client sends it as the server name. The ID is zero for any other name.
+func readJob(ctx context.Context, conn net.Conn) (job core.JobID, head []byte, err error) {
 	var seen bytes.Buffer
 	in := io.TeeReader(conn, &seen)
 	first := make([]byte, 1)
@@ -26,7 +27,7 @@ func readJob(conn net.Conn) (job core.JobID, head []byte, err error) {
 	}
 	in = io.MultiReader(bytes.NewReader(first), in)
 	if first[0] == tlsHandshake {
-		job, err = jobOfClientHello(readOnly{conn, in})
+		job, err = jobOfClientHello(ctx, readOnly{conn, in})
 	} else {
 		job, err = jobOfGreeting(in)
 	}
@@ -46,13 +47,13 @@ func jobOfGreeting(in io.Reader) (job core.JobID, err error) {
 
 var errSniffed = errors.New("the server name is known")
 
-func jobOfClientHello(conn net.Conn) (job core.JobID, err error) {
+func jobOfClientHello(ctx context.Context, conn net.Conn) (job core.JobID, err error) {
 	err = tls.Server(conn, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if named, err := core.ParseJobID(hello.ServerName); err == nil {
 			job = named
 		}
 		return nil, errSniffed
-	}}).Handshake()
+	}}).HandshakeContext(ctx)
 	if errors.Is(err, errSniffed) {
 		err = nil
 	}

@@ -11,8 +11,8 @@ import (
 
 // The stateless operators are generic: they cost so little that a conversion per record would show. Their scratch
 // values are fields, because a local variable whose address goes to an interface is an allocation. Each constructor
-// returns an operator.Node[T]. They repeat the body of Base.Enter, because they are compiled in the job's package, which
-// does not inline the functions of this one.
+// returns an operator.Node[T]. They repeat the body of Base.Enter, because they are compiled in the job's package,
+// which does not inline the functions of this one.
 
 // Bypass takes a pointer to an operator's reference to its output, see records.Bypass.
 func Bypass(output any) { records.Bypass(output) }

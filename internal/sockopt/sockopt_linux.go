@@ -23,8 +23,8 @@ func Control(nc net.Conn, do func(fd int)) {
 	}
 }
 
-// LimitSilence makes the system end a connection whose peer has acknowledged nothing for so long. Its own limit is a quarter
-// of an hour, and a write need not block before that: a producer without credits writes nothing.
+// LimitSilence makes the system end a connection whose peer has acknowledged nothing for so long. Its own limit is a
+// quarter of an hour, and a write need not block before that: a producer without credits writes nothing.
 func LimitSilence(nc net.Conn, limit time.Duration) {
 	Control(nc, func(fd int) {
 		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds())) // only TCP has it

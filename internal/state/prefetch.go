@@ -32,6 +32,7 @@ func (p *Prefetcher) Begin(s *Store, hash func(rawmem.Pointer) uint64) bool {
 		return false
 	}
 	p.table, p.hash = &s.table, hash
+	p.keys, p.lookups = p.keys[:0], p.lookups[:0] // a key selector may have panicked in the last round
 	return true
 }
 

@@ -168,7 +168,7 @@ func (s *Store) load(p *snapshot.Part, section int, was *Meta, _ bool) error {
 		return n + m, nil
 	}
 	return p.Read(section, s.backend.owned, func(group int, payload []byte) error {
-		s.table.presize(group)
+		s.presize(group)
 		for at := 0; at < len(payload); {
 			if len(payload)-at < 5 || payload[at] != runHead {
 				return fmt.Errorf("state %q: byte %d of a block: a run without a head", s.name, at)

@@ -62,7 +62,8 @@ type remoteSide struct {
 
 func (n *Network) newConn(nc net.Conn, peer string, identity core.Token, dialed bool) *conn {
 	r, w := rawio.Of(nc)
-	sockopt.LimitSilence(nc, n.cfg.StallTimeout+5*time.Second) // checkStall comes first where a write stalls: it says more
+	// checkStall comes first where a write stalls: it says more.
+	sockopt.LimitSilence(nc, n.cfg.StallTimeout+5*time.Second)
 	return &conn{
 		net: n, nc: nc, peer: peer, identity: identity, dialed: dialed, done: make(chan struct{}), quickWriter: w,
 		frames: newSplitter(nc, r, &n.frames), lent: lending{back: make(chan struct{}, 1)},

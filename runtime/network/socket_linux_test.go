@@ -71,7 +71,9 @@ func TestSilentPeersAreGivenUp(t *testing.T) {
 	for c := range n.conns {
 		var limit int
 		var err error
-		sockopt.Control(c.nc, func(fd int) { limit, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT) })
+		sockopt.Control(c.nc, func(fd int) {
+			limit, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
+		})
 		if err != nil || limit != 12_000 {
 			t.Errorf("the system gives up after %d ms, %v; want 12000", limit, err)
 		}
