@@ -11,9 +11,10 @@ import (
 // deviations are the parts of a record type for which goccy/go-json can decode another value than encoding/json does.
 // The differential test finds them.
 type deviations struct {
-	unusualTag bool // the option "string" accepts more, and names with quotes are parsed differently
-	float32    bool // rounded twice, by way of float64
-	byteSlice  bool // null does not clear the value of a duplicate key
+	unusualTag   bool // the option "string" accepts more, and names with quotes are parsed differently
+	namedPointer bool // encoding/json ignores the methods of its target
+	float32      bool // rounded twice, by way of float64
+	byteSlice    bool // null does not clear the value of a duplicate key
 }
 
 var (
@@ -54,6 +55,7 @@ func (d *deviations) collect(t reflect.Type, seen map[reflect.Type]bool) {
 		d.float32 = true
 	case reflect.Slice, reflect.Array, reflect.Map, reflect.Pointer:
 		d.byteSlice = d.byteSlice || t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8
+		d.namedPointer = d.namedPointer || t.Kind() == reflect.Pointer && t.Name() != ""
 		d.collect(t.Elem(), seen)
 	case reflect.Struct:
 		for f := range t.Fields() {
@@ -65,9 +67,12 @@ func (d *deviations) collect(t reflect.Type, seen map[reflect.Type]bool) {
 	}
 }
 
+// affectAll reports whether every record has to be decoded and encoded by encoding/json.
+func (d *deviations) affectAll() bool { return d.unusualTag || d.namedPointer }
+
 // mayAffect reports whether data has to be decoded by encoding/json.
 func (d *deviations) mayAffect(data []byte) bool {
-	return d.unusualTag || d.float32 && hasLongNumber(data) || d.byteSlice && bytes.Contains(data, []byte("null"))
+	return d.affectAll() || d.float32 && hasLongNumber(data) || d.byteSlice && bytes.Contains(data, []byte("null"))
 }
 
 // hasLongNumber reports whether data may have a number with an exponent or more than 13 characters. Any other number is

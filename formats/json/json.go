@@ -6,20 +6,42 @@ import (
 	"reflect"
 
 	fast "github.com/goccy/go-json"
+
+	"github.com/flink-go/flink-go/internal/rawmem"
 )
 
 var stringsReferToInput = []fast.DecodeOptionFunc{fast.DecodeNoCopyString()}
 
 // Decode replaces the record that v points to with the JSON value in data. The record shares no memory with data or
 // with its previous value. Errors are those of encoding/json.
-func Decode(data []byte, v any) error { return new(Decoder).Decode(data, v) }
+func Decode(data []byte, v any) error { return decodeAnyType(data, v, deviationsOf(reflect.TypeOf(v))) }
 
 // Decoder decodes many records of one type faster than Decode. Its zero value is ready, and it belongs to one goroutine.
-type Decoder struct{ deviations lastDeviations }
+type Decoder struct {
+	pointer    reflect.Type // to the first record
+	plain      valueParser  // nil unless that record has a plain type
+	layout     rawmem.Layout
+	scanner    scanner
+	deviations lastDeviations
+}
 
 // Decode is like the function Decode.
 func (d *Decoder) Decode(data []byte, v any) error {
-	if !d.deviations.of(v).mayAffect(data) {
+	t := reflect.TypeOf(v)
+	if d.pointer == nil && t != nil && t.Kind() == reflect.Pointer {
+		d.pointer, d.plain, d.layout = t, plainParser(t.Elem(), nil), rawmem.LayoutOf(t.Elem())
+	}
+	if d.plain != nil && t == d.pointer && rawmem.Address(v) != nil {
+		d.layout.Clear(rawmem.Address(v), 1)
+		if d.scanner.document(d.plain, data, rawmem.Address(v)) {
+			return nil
+		}
+	}
+	return decodeAnyType(data, v, d.deviations.of(v))
+}
+
+func decodeAnyType(data []byte, v any, deviations *deviations) error {
+	if !deviations.mayAffect(data) {
 		reset(v)
 		// One copy of the input serves all strings of the record.
 		if fast.UnmarshalWithOption(bytes.Clone(data), v, stringsReferToInput...) == nil {
@@ -57,7 +79,7 @@ func NewEncoder() *Encoder {
 // Append appends v to dst as JSON without line breaks. On an error, which is that of encoding/json, dst is unchanged.
 func (e *Encoder) Append(dst []byte, v any) ([]byte, error) {
 	e.out = dst
-	if e.deviations.of(v).unusualTag || e.fast.Encode(v) != nil {
+	if e.deviations.of(v).affectAll() || e.fast.Encode(v) != nil {
 		e.out = dst
 		if err := e.standard.Encode(v); err != nil {
 			return dst, err

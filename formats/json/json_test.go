@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/flink-go/flink-go/internal/rawmem"
 )
 
 type upper string
@@ -38,6 +40,21 @@ type tree struct {
 	Skip string `json:"-"`
 }
 
+type nested struct {
+	A      *Embedded
+	B      []*time.Time `json:"b,omitempty"`
+	Kelvin []string
+	Skip   bool `json:"-"`
+	Dash   int  `json:"-,"`
+}
+
+type namedPointer *time.Time
+
+type sameNames struct {
+	Lower int `json:"a"`
+	A     int
+}
+
 // recordTypes are the awkward value types, each alone and as a struct field with each tag option.
 func recordTypes() []reflect.Type {
 	var types []reflect.Type
@@ -47,6 +64,7 @@ func recordTypes() []reflect.Type {
 		new(map[string]any), new(map[int8]string), new(map[upper]int), new(map[netip.Addr]int), new(map[string][]int),
 		new(time.Time), new(*time.Time), new(time.Duration), new(big.Int), new(netip.Addr), new(json.Number),
 		new(json.RawMessage), new(upper), new(verbatim), new(tree), new([]Embedded), new(struct{}),
+		new(int16), new(uint32), new(nested), new([][]float32), new([]struct{}), new(namedPointer), new(sameNames),
 	} {
 		t := reflect.TypeOf(v).Elem()
 		types = append(types, t)
@@ -60,11 +78,15 @@ func recordTypes() []reflect.Type {
 var (
 	scalars = append(strings.Fields(`null true false 0 -0 1 -1 127 128 256 1.0 1.5 1e2 1E+2 1e-7 1e21 1e39 1e999 4.9e-324
 		0.1234567890123456789 16777217.000000001 9007199254740993 9223372036854775808 18446744073709551616 01 1. .5 +1 - NaN
-		7.038531e-26 16777217
+		7.038531e-26 16777217 -0.0 -128 -129 -9223372036854775808 -9223372036854775809 18446744073709551615 -01 00 1e 1e+
+		99999999999999999999 123456789012345 0.0000000000001 999999999999.99 1.e1 1.5E3 1.5.5 truex fals nulll "\u+123"
+		"\u0_12" "12345678\"" "1234567\\" "12345678é" "\\" "\" [[1],[]] {"a":{}} {"a"} {"a":} {,} {"a":1,} [1} {"a":1]
 		nul "" "a" "1" "-1" "+1" "01" "1.5" "0x10" "1_0" "Inf" "NaN" "true" "null" "\"a\"" "\u0031" "é😀" "<&>" "\u2028"
 		"\ud83d\ude00" "\ud800" "\udc00x" "\u0000\b\f\n\/" "\x" "\u12" "YQ==" "YQ" "Y\nQ==" "10.0.0.1" "fe80::1%eth0"
 		"2024-03-31T02:30:00.5+05:30" "2024-03-31T2:30:00Z" "2024-03-31T02:30:00\u005a" "2024-02-30T00:00:00Z" [] {} [1,]`),
-		"\"\xff\xc3\"", "\"\t\"", `" 1"`, "1\x00", `"`+strings.Repeat("long ", 20)+`\n"`)
+		"\"\xff\xc3\"", "\"\t\"", `" 1"`, "1\x00", "\"12345678\x1f\"", "\"1234\x7f5678\"", " 1 ", "\f1", "[ ]", "{ }",
+		`{ "a" : 1 , "b" : null }`, strings.Repeat("[", 40)+strings.Repeat("]", 40), "["+strings.Repeat(`"a",`, 20)+`"b"]`,
+		`"`+strings.Repeat("long ", 20)+`\n"`)
 	keys = strings.Fields(`"a" "a" "A" "\u0061" "b" "a_" "kelvin" "\u212aelvin" "Skip" "-" "" "1" "+1" "300" "10.0.0.1"`)
 )
 
@@ -85,24 +107,33 @@ func randomJSON(r *rand.Rand, depth int) string {
 	return "[" + strings.Join(parts, " ,\r\n") + "]"
 }
 
-func compareDecoding(t *testing.T, typ reflect.Type, input string) {
+// compareDecoding decodes a series of inputs with one Decoder, and each of them with Decode.
+func compareDecoding(t *testing.T, typ reflect.Type, inputs ...string) {
 	t.Helper()
-	got, want, data := reflect.New(typ).Interface(), reflect.New(typ).Interface(), []byte(input)
-	gotErr, wantErr := Decode(data, got), json.Unmarshal([]byte(input), want)
-	clear(data) // the record must not refer to it
-	if fmt.Sprint(gotErr) != fmt.Sprint(wantErr) || !reflect.DeepEqual(got, want) {
-		t.Errorf("decode %.200q into %v: got %+v, %v; want %+v, %v", input, typ, got, gotErr, want, wantErr)
-	} else if wantErr == nil {
-		compareEncoding(t, got)
+	var decoder Decoder
+	for _, input := range inputs {
+		want := reflect.New(typ).Interface()
+		wantErr := json.Unmarshal([]byte(input), want)
+		for _, decode := range []func([]byte, any) error{Decode, decoder.Decode} {
+			got, data := reflect.New(typ).Interface(), []byte(input)
+			gotErr := decode(data, got)
+			clear(data) // the record must not refer to it
+			if fmt.Sprint(gotErr) != fmt.Sprint(wantErr) || !reflect.DeepEqual(got, want) {
+				t.Errorf("decode %.200q into %v: got %+v, %v; want %+v, %v", input, typ, got, gotErr, want, wantErr)
+			} else if wantErr == nil {
+				compareEncoding(t, got, want) // DeepEqual does not tell -0 from 0
+			}
+		}
 	}
 }
 
-func compareEncoding(t *testing.T, v any) {
+// compareEncoding encodes v with an Encoder, and an equal value with encoding/json.
+func compareEncoding(t *testing.T, v, equal any) {
 	t.Helper()
 	want := bytes.NewBufferString("before ")
 	standard := json.NewEncoder(want)
 	standard.SetEscapeHTML(false)
-	wantErr := standard.Encode(v)
+	wantErr := standard.Encode(equal)
 	got, gotErr := NewEncoder().Append([]byte("before "), v)
 	if fmt.Sprint(gotErr) != fmt.Sprint(wantErr) || string(got) != strings.TrimSuffix(want.String(), "\n") {
 		t.Errorf("encode %T: got %q, %v; want %q, %v", v, got, gotErr, want, wantErr)
@@ -119,9 +150,7 @@ func TestResultsAreThoseOfEncodingJSON(t *testing.T) {
 		inputs = append(inputs, randomJSON(r, 1+r.IntN(3)))
 	}
 	for _, typ := range recordTypes() {
-		for _, input := range inputs {
-			compareDecoding(t, typ, input)
-		}
+		compareDecoding(t, typ, inputs...)
 	}
 }
 
@@ -132,35 +161,71 @@ func TestEncodingOfValuesThatDecodingCannotProduce(t *testing.T) {
 		math.NaN(), math.Inf(1), "\xff", map[string]int{"\xff": 1, "a b": 2, "a": 3}, json.Number("x"), json.RawMessage("{"),
 		time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC), make(chan int), cycle, nil,
 	} {
-		compareEncoding(t, v)
+		compareEncoding(t, v, v)
 	}
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 5000 {
 		f := math.Float64frombits(r.Uint64())
 		compareDecoding(t, reflect.TypeFor[float32](), fmt.Sprintf("%.*f", r.IntN(25), 1+float64(r.IntN(1<<24))/(1<<24)))
-		compareEncoding(t, math.Float32frombits(r.Uint32()))
+		single := math.Float32frombits(r.Uint32())
+		compareEncoding(t, single, single)
 		compareDecoding(t, reflect.TypeFor[[]float64](), fmt.Sprintf("[%v,%.*f]", f, r.IntN(25), r.Float64()*1000))
 	}
 }
 
 func TestDecodeLeavesThePreviousRecordAlone(t *testing.T) {
-	previous := click{User: "ann", Tags: []string{"old"}}
-	got := previous
-	if err := Decode([]byte(`{"tags":["new"]}`), &got); err != nil {
-		t.Fatal(err)
+	for _, decode := range []func([]byte, any) error{Decode, new(Decoder).Decode} {
+		var record click
+		var got, want []click
+		for i := range 100 {
+			text := strings.Repeat(fmt.Sprint(i), i)
+			line, next := `{"tags":["`+text+`"]}`, click{Tags: []string{text}}
+			if i%2 == 0 {
+				line, next = `{"user":"`+text+`","ts":1}`, click{User: text, TS: 1}
+			}
+			if err := decode([]byte(line), &record); err != nil {
+				t.Fatal(err)
+			}
+			got, want = append(got, record), append(want, next)
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
 	}
-	if !reflect.DeepEqual(got, click{Tags: []string{"new"}}) || previous.Tags[0] != "old" {
-		t.Errorf("got %+v, and the previous record is %+v", got, previous)
+}
+
+// The results would be the same if the library had to decode these, only slower.
+func TestUsualInputTakesTheFastPath(t *testing.T) {
+	parse, s := plainParser(reflect.TypeFor[click](), nil), new(scanner)
+	for _, line := range []string{
+		`{"ts":1,"user":"u","millis":2.5,"tags":["a","b"]}`,
+		`{"ts": 1, "user": "caf\u00e9\n", "millis": -2.5e-7, "tags": []}` + "\r",
+		`{"User":"café","TS":null,"other":{"a":[1.5,true,null,"\/"]},"tags":null}`,
+		`{}`,
+	} {
+		if !s.document(parse, []byte(line), rawmem.Address(new(click))) {
+			t.Errorf("%s was declined", line)
+		}
 	}
+}
+
+func TestKeysThatNeverRepeat(t *testing.T) {
+	inputs := []string{`{"` + strings.Repeat("k", 2*maxLeadLength) + `":1,"ts":2}`}
+	for i := range 2 * maxMembers {
+		inputs = append(inputs, fmt.Sprintf(`{"k%d":1,"ts":%d}`, i, i))
+	}
+	compareDecoding(t, reflect.TypeFor[click](), inputs...)
 }
 
 func FuzzDecode(f *testing.F) {
 	types := recordTypes()
 	r := rand.New(rand.NewPCG(5, 6))
 	for i := range types {
-		f.Add(uint8(i), randomJSON(r, 2))
+		f.Add(uint8(i), randomJSON(r, 2), randomJSON(r, 2))
 	}
-	f.Fuzz(func(t *testing.T, typ uint8, input string) { compareDecoding(t, types[int(typ)%len(types)], input) })
+	f.Fuzz(func(t *testing.T, typ uint8, first, second string) {
+		compareDecoding(t, types[int(typ)%len(types)], first, second)
+	})
 }
 
 type click struct {
@@ -176,7 +241,9 @@ type click struct {
 func BenchmarkDecode(b *testing.B) {
 	line := []byte(`{"ts":1700000000000,"user":"u-0001e240","page":"/products/item-17","country":"DE","status":200,` +
 		`"bytes":48211,"millis":412.75,"agent":"Mozilla/5.0 (X11; Linux x86_64) Browser/120.0","tags":["web","exp-3"]}`)
-	for name, decode := range map[string]func([]byte, any) error{"format": Decode, "standard": json.Unmarshal} {
+	for name, decode := range map[string]func([]byte, any) error{
+		"Decoder": new(Decoder).Decode, "Decode": Decode, "standard": json.Unmarshal,
+	} {
 		b.Run(name, func(b *testing.B) {
 			var c click
 			for b.Loop() {

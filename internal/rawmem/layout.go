@@ -87,7 +87,12 @@ func (l *Layout) Box(a Pointer) any {
 
 // New allocates n consecutive zero values and returns the address of the first.
 func (l *Layout) New(n int) Pointer {
-	if n == 1 {
+	switch {
+	case l.text: // reflect is slower, and allocates the slice's header too
+		return Pointer(unsafe.SliceData(make([]string, n)))
+	case l.word:
+		return Pointer(unsafe.SliceData(make([]uint64, n)))
+	case n == 1:
 		return reflect.New(l.typ).UnsafePointer()
 	}
 	return reflect.MakeSlice(l.slice, n, n).UnsafePointer()
