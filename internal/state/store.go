@@ -173,6 +173,17 @@ func (s *Store) Clear() {
 	s.live = 0
 }
 
+// ClearAndPassOn is Clear for a store from NewTable whose keys all belong to one key group. The next key group gets the
+// memory of this one.
+func (s *Store) ClearAndPassOn(keyGroup int) {
+	i := keyGroup - s.owned.From
+	this, next := &s.groups[i], &s.groups[(i+1)%len(s.groups)]
+	if s.live > 0 {
+		this.clear()
+	}
+	*this, *next, s.live = *next, *this, 0
+}
+
 func (s *Store) state() State {
 	return State{Name: s.name, Kind: KindStore, Key: s.key.Schema(), Value: s.value.Schema()}
 }

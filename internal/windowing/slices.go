@@ -7,6 +7,7 @@ import (
 	"sort"
 	"strconv"
 
+	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/operators"
 	backend "github.com/flink-go/flink-go/internal/state"
@@ -279,12 +280,30 @@ func (n *sliceOperator) fire(end int64) {
 		return
 	}
 	n.totals.valid = false
+	n.fireMerged(n.open[from:to])
+}
+
+// fireMerged emits the window of several slices. On the heap it finishes one key group after the other, so that the
+// merged accumulators take little memory and stay in the CPU's cache.
+func (n *sliceOperator) fireMerged(parts []openSlice) {
 	n.into = n.merged
-	for i := from; i < to; i++ {
-		n.open[i].store.Each(n.mergeEach)
+	if parts[0].store.OnDisk() {
+		for _, part := range parts {
+			part.store.Each(n.mergeEach)
+		}
+		n.merged.Each(n.emitEach)
+		n.merged.Clear()
+		return
 	}
-	n.merged.Each(n.emitEach)
-	n.merged.Clear()
+	owned := n.merged.KeyGroups()
+	for g := owned.From; g < owned.To; g++ {
+		group := core.KeyGroupRange{From: g, To: g + 1}
+		for _, part := range parts {
+			part.store.EachOnHeap(group, n.mergeEach)
+		}
+		n.merged.EachOnHeap(group, n.emitEach)
+		n.merged.ClearAndPassOn(g)
+	}
 }
 
 // span returns which open slices a window holds.
