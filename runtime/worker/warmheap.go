@@ -12,6 +12,7 @@ func warmHeap(size int64) {
 		return
 	}
 	pages := make([]byte, size)
+	preferHugePages(pages)
 	for i := 0; i < len(pages); i += os.Getpagesize() {
 		pages[i] = 1
 	}
