@@ -8,7 +8,7 @@ case ${1:-} in
 clicks | compile) exec "bench/$1.sh" "${@:2}" ;;
 kafka) exec bench/kafka/run.sh "${@:2}" ;;
 esac
-text=${TEXT:-${XDG_CACHE_HOME:-$HOME/.cache}/flink-go/bench-text}
+text=${TEXT:-${XDG_CACHE_HOME:-$HOME/.cache}/flink-go/bench-words-80m}
 if [ ! -f "$text/words-7.txt" ]; then
   mkdir -p "$text"
   go run ./bench/oracle -words "$text" >/dev/null

@@ -362,9 +362,9 @@ func newQuery(name string) query {
 	return nil
 }
 
-// words writes 5,000,000 lines of 8 words, line i to file i%8 of dir.
+// words writes 10,000,000 lines of 8 words, line i to file i%8 of dir.
 func words(dir string) error {
-	const lines, files = 5_000_000, 8
+	const lines, files = 10_000_000, 8
 	var text [files][]byte
 	counts := map[string]uint64{}
 	for i := range uint64(lines) {
