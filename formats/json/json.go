@@ -21,7 +21,7 @@ type Decoder struct {
 	pointer    reflect.Type // to the first record
 	plain      valueParser  // nil unless that record has a plain type
 	layout     rawmem.Layout
-	scanner    scanner
+	scanner    *scanner // a pointer, or copies of a Decoder would overwrite each other's strings
 	deviations lastDeviations
 }
 
@@ -30,6 +30,7 @@ func (d *Decoder) Decode(data []byte, v any) error {
 	t := reflect.TypeOf(v)
 	if d.pointer == nil && t != nil && t.Kind() == reflect.Pointer {
 		d.pointer, d.plain, d.layout = t, plainParser(t.Elem(), nil), rawmem.LayoutOf(t.Elem())
+		d.scanner = new(scanner)
 	}
 	if d.plain != nil && t == d.pointer && rawmem.Address(v) != nil {
 		d.layout.Clear(rawmem.Address(v), 1)
