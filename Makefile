@@ -55,8 +55,9 @@ foreground-tests:
 test-deps: ## Install what test-all needs (Debian packages need root or sudo)
 	test/e2e/servers/install.sh
 
+# Tests often wait, so one more package runs than there are cores. test-all sets UNIT and uses that time otherwise.
 unit: ## The tests of every package
-	go test -count 1 -timeout 20m $(or $(UNIT),./...)
+	go test -count 1 -timeout 20m $(or $(UNIT),-p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) ./...)
 
 # End-to-end tests mostly wait for timeouts and checkpoints, so more of them run at once than there are cores.
 E2E   = go test -tags e2e -count 1 -parallel 4 -timeout 40m ./test/e2e

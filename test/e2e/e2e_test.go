@@ -122,6 +122,7 @@ func setup(env *testscript.Env) error {
 	env.Setenv("REST", fmt.Sprintf("127.0.0.1:%d", rest))
 	env.Setenv("RPC", fmt.Sprintf("127.0.0.1:%d", rpc))
 	env.Setenv("HOME", env.WorkDir)
+	env.Setenv("CGO_ENABLED", "0") // as the programs are built, so that scripts that compile hit the build cache
 	for _, k := range []string{"GOCACHE", "GOMODCACHE", "GOPATH", "GOPROXY", "GOFLAGS"} {
 		if out, err := exec.Command("go", "env", k).Output(); err == nil {
 			env.Setenv(k, strings.TrimSpace(string(out)))
