@@ -45,7 +45,7 @@ type nested struct {
 	B      []*time.Time `json:"b,omitempty"`
 	Kelvin []string
 	Skip   bool `json:"-"`
-	Dash   int  `json:"-,"`
+	Dash   int  `json:"-,"` //nolint:staticcheck // the key is "-"
 }
 
 type namedPointer *time.Time
