@@ -22,8 +22,10 @@ run() {
 for workload in "$@"; do
   for _ in $(seq "${RUNS:-5}"); do
     run release "$workload" &
-    run current "$workload"
+    release=$!
+    run current "$workload" & # in this shell, its time would include the other build's
     wait $!
+    wait $release
     cmp -s "$work/release.result" "$work/current.result" || { echo "$workload: the results differ" >&2; exit 1; }
     paste "$work/current.time" "$work/release.time" | awk '{printf "%.2f\n", ($1 + $2) / ($3 + $4)}'
   done | sort -n | paste -s | awk -v name="$workload" 'NF {print name ": median " $(int((NF + 1) / 2)) ", from " $1 " to " $NF}'
