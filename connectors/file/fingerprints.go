@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 )
 
 // fingerprints has a hash of the size and modification time of each watched file, by a hash of its path. In checkpoints
@@ -34,9 +36,9 @@ func (all fingerprints) countForgotten(before fingerprints) {
 	}
 }
 
-// Forgotten returns how many files a source with Watch has seen go, given its discovery state. A refill of a SQL table
-// cannot read those again.
-func Forgotten(discoveryState []byte) (int, error) {
+func init() { sqlhooks.ForgottenFiles = forgotten }
+
+func forgotten(discoveryState []byte) (int, error) {
 	all, err := decodeFingerprints(discoveryState)
 	return int(all[forgottenKey]), err
 }

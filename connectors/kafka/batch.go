@@ -12,6 +12,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 )
 
 // BatchFormat describes records whose rows are read in batches of type T, such as columns.
@@ -19,8 +20,6 @@ type BatchFormat[T any] struct {
 	MaxRows    int // of a batch
 	NewDecoder func() BatchDecoder[T]
 	SkipBad    bool // records that cannot be decoded are counted and left out, but never for formats.ErrUnavailable
-	// AwaitsTransactions makes a Stop at Latest wait for the transactions that are open, and read those that commit.
-	AwaitsTransactions bool
 }
 
 // BatchDecoder gathers the rows of some records. If it or a BatchEncoder has a method UseContext(context.Context), that
@@ -32,13 +31,6 @@ type BatchDecoder[T any] interface {
 	// Rows sets *v to the rows [from, to).
 	Rows(v *T, from, to int)
 	Reset()
-}
-
-// Attributes are what a record has besides its Message. A BatchDecoder with a method UseAttributes(*Attributes) first
-// gets the place where those of each message are during Add.
-type Attributes struct {
-	TimestampType string // CreateTime, LogAppendTime or NoTimestampType
-	LeaderEpoch   int32  // negative if the record's format has none
 }
 
 var timestampTypes = [...]string{"NoTimestampType", "CreateTime", "LogAppendTime"} // from -1 on
@@ -54,7 +46,6 @@ func withContext[C any](ctx context.Context, codec C) C {
 // timestamp.
 func ReadBatches[T any](config SourceConfig, format BatchFormat[T]) stream.Source[T] {
 	format.MaxRows = max(format.MaxRows, 1)
-	config.awaitsTransactions = format.AwaitsTransactions
 	src := newSource[T](&config, format.NewDecoder == nil, false, nil)
 	src.FreshRecords = false
 	src.OpenSubtask = func(ctx *stream.RuntimeContext) (stream.SubtaskReader[T], error) {
@@ -80,7 +71,9 @@ type begunRecord struct {
 
 func (s *batchSubtask[T]) OpenSplit(split stream.Split) (stream.Reader[T], error) {
 	r := &batchReader[T]{format: s.format, decoder: withContext(s.task.Context(), s.format.NewDecoder())}
-	if user, ok := r.decoder.(interface{ UseAttributes(*Attributes) }); ok {
+	if user, ok := r.decoder.(interface {
+		UseAttributes(*sqlhooks.RecordAttributes)
+	}); ok {
 		user.UseAttributes(&r.attributes)
 	}
 	if split.Position != nil {
@@ -100,7 +93,7 @@ type batchReader[T any] struct {
 	format     BatchFormat[T]
 	decoder    BatchDecoder[T]
 	message    RawMessage
-	attributes Attributes
+	attributes sqlhooks.RecordAttributes
 	begun      begunRecord
 }
 
@@ -148,7 +141,8 @@ func (r *batchReader[T]) emit(v *T, from, to int) stream.Status {
 func (r *batchReader[T]) unread(before position) { r.read, r.position = r.read-1, before }
 
 func (r *batchReader[T]) messageOf(record *kgo.Record) *RawMessage {
-	r.attributes = Attributes{timestampTypes[record.Attrs.TimestampType()+1], record.LeaderEpoch}
+	r.attributes.TimestampType = timestampTypes[record.Attrs.TimestampType()+1]
+	r.attributes.LeaderEpoch = record.LeaderEpoch
 	m := &r.message
 	m.Key, m.Value, m.NoKey, m.Tombstone = record.Key, record.Value, record.Key == nil, record.Value == nil
 	m.Topic, m.Partition, m.Offset, m.Headers = record.Topic, record.Partition, record.Offset, m.Headers[:0]

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/engine/refill"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 )
@@ -134,7 +135,7 @@ func (c *SourceConfig) splitsOf(
 	if c.bounded() {
 		if !c.ReadUncommitted {
 			find.latest = func(ctx context.Context, of []Partition) (map[Partition]int64, error) {
-				if c.awaitsTransactions {
+				if c.role == sqlhooks.Target {
 					return listOffsets(ctx, client, of, logEnd, readUncommitted)
 				}
 				return committedEnds(ctx, client, of)

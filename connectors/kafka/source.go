@@ -14,6 +14,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 )
 
 // SourceConfig says what a source reads. It needs Cluster, and Topics or Pattern.
@@ -44,7 +45,7 @@ type SourceConfig struct {
 	// metrics and the job's result. By default the job fails with ErrDataLoss.
 	SkipLostRecords bool
 
-	awaitsTransactions bool // see BatchFormat
+	role sqlhooks.Role
 }
 
 func (c *SourceConfig) isolation() isolation {

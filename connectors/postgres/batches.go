@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -46,7 +47,7 @@ type TextRow struct {
 	Types          []uint32 // the OID of each column's type
 	KeyOnly        bool     // only the Values of the key are known
 	Committed      int64    // in milliseconds since 1970; 0 for a row of a snapshot
-	Table          int      // the index of its table, for DatabaseBatches
+	Table          int      // the index of its table, if a source of SQL reads several
 	// Remnant marks the Delete that follows an Update whose error was skipped: the old row is gone all the same.
 	Remnant bool
 }
@@ -81,39 +82,7 @@ func ChangeBatches[T any](
 	c := newRelationConfig(r, options)
 	c.setSlot(slot)
 	c.wholeRows = wholeRows
-	return captureBatches(c, c.table, newDecoder)
-}
-
-// CapturedRelation is a table of [DatabaseBatches].
-type CapturedRelation struct {
-	Relation
-	// Name is the table's name in the job. A table that an upgrade reads under another name gets a new snapshot.
-	Name      string
-	WholeRows bool // it requires REPLICA IDENTITY FULL
-}
-
-// DatabaseBatches is like [DatabaseChanges] for batches. It connects by the DSN of the first table, and can restore the
-// state of [ChangeBatches].
-func DatabaseBatches[T any](
-	tables []CapturedRelation, slot string, newDecoder func() BatchDecoder[T], options ...ChangesOption,
-) stream.Source[T] {
-	c := new(config)
-	for _, o := range options {
-		o(c)
-	}
-	c.setSlot(slot)
-	for _, r := range tables {
-		t := newRelationConfig[ChangesOption](r.Relation, nil)
-		t.reader, t.wholeRows = r.Name, r.WholeRows
-		c.tables, c.lateDSN = append(c.tables, t), tables[0].DSN
-	}
-	if len(tables) == 0 {
-		c.fault("there are no tables")
-	}
-	return captureBatches(c, "slot "+slot, newDecoder)
-}
-
-func captureBatches[T any](c *config, name string, newDecoder func() BatchDecoder[T]) stream.Source[T] {
+	name := cmp.Or(c.table, "slot "+slot)
 	return stream.Source[T]{
 		Name: "PostgreSQL changes of " + name, Parallelism: 1, Faults: c.faults, ResolvesStart: c.resolvesStart(),
 		Open: func(ctx *stream.RuntimeContext) (stream.Reader[T], error) {
@@ -217,9 +186,9 @@ type BatchEncoder[T any] interface {
 	Text(v *T, row, column int, oid uint32) (text string, ok bool, err error)
 }
 
-// RowRejecter is a BatchEncoder whose sink sends a batch to its dead letters once for each row that cannot be written,
+// rowRejecter is a BatchEncoder whose sink sends a batch to its dead letters once for each row that cannot be written,
 // and writes the other rows. Without it, such a row fails the task.
-type RowRejecter interface {
+type rowRejecter interface {
 	// Rejected returns the error of the dead letter.
 	Rejected(row int, cause error) error
 }
@@ -241,7 +210,7 @@ func newBatchRecord[T any](w *writer, rows BatchEncoder[T]) *batchRecord[T] {
 func (b *batchRecord[T]) each(v *T, write func(record reflect.Value, deletes bool) error) error {
 	w := b.writer
 	var rejectBatch func(error)
-	rejecter, ok := b.rows.(RowRejecter)
+	rejecter, ok := b.rows.(rowRejecter)
 	if ok {
 		rejectBatch = w.rt.DeferRejection()
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 )
 
@@ -18,7 +19,7 @@ type Lookup struct {
 	config  *config
 	width   int // of a row; the further fields of config are the key
 	retries int
-	search  *Search // nil unless the key is a vector
+	search  *sqlhooks.Search // nil unless the key is a vector
 
 	conn         *pgx.Conn // nil until it is needed
 	types        []uint32

@@ -31,7 +31,7 @@ type config struct {
 	record reflect.Type
 	fields []field
 	place  int    // of the table's field in the struct of a database
-	reader string // see CapturedRelation.Name
+	reader string // see sqlhooks.Captured
 
 	where       string
 	whereColumn string // which precedes where, if there is one

@@ -6,43 +6,14 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 )
-
-// Metric says how pgvector compares vectors. An index serves one metric.
-type Metric string
-
-// The metrics. The score of a row is the cosine, the inner product, or 1 / (1 + distance).
-const (
-	Cosine       Metric = "cosine"
-	InnerProduct Metric = "inner-product"
-	Euclidean    Metric = "euclidean"
-	Manhattan    Metric = "manhattan"
-)
-
-// MaxNeighbors is the most rows that a search in an HNSW index can be made to consider at once.
-const MaxNeighbors = 1000
 
 // metrics have pgvector's operator, and the score of its result.
-var metrics = map[Metric]struct{ operator, score string }{
-	Cosine: {"<=>", "1 - distance"}, InnerProduct: {"<#>", "0 - distance"},
-	Euclidean: {"<->", "1 / (1 + distance)"}, Manhattan: {"<+>", "1 / (1 + distance)"},
-}
-
-// Search describes a search for the rows whose vectors are nearest to a given one.
-type Search struct {
-	Column    string // of pgvector's type vector or halfvec
-	Metric    Metric
-	Neighbors int // from 1 to MaxNeighbors
-	// Candidates and Probes are hnsw.ef_search and ivfflat.probes, or 0 for the server's settings.
-	Candidates, Probes int
-}
-
-// NewSearch returns a Lookup whose key is a vector, and which finds its neighbors, the nearest first. Each has its
-// score as a further value.
-func NewSearch(r Relation, s Search, retries int) *Lookup {
-	l := NewLookup(r, []string{s.Column}, retries)
-	l.search = &s
-	return l
+var metrics = map[string]struct{ operator, score string }{
+	"cosine": {"<=>", "1 - distance"}, "inner-product": {"<#>", "0 - distance"},
+	"euclidean": {"<->", "1 / (1 + distance)"}, "manhattan": {"<+>", "1 / (1 + distance)"},
 }
 
 // searchSettings keep an index from returning fewer rows than were asked for. pgvector before 0.8 lacks some.
@@ -58,7 +29,7 @@ func (l *Lookup) prepareSearch(ctx context.Context, t *table) error {
 	s, vectors := l.search, t.mapped[l.width]
 	metric, known := metrics[s.Metric]
 	switch {
-	case !known || s.Neighbors < 1 || s.Neighbors > MaxNeighbors:
+	case !known || s.Neighbors < 1 || s.Neighbors > sqlhooks.MaxNeighbors:
 		return refusal("cannot search for %d neighbors by the metric %q", s.Neighbors, s.Metric)
 	case !vectors.Vector:
 		return refusal("column %s cannot be searched: it needs pgvector's type vector or halfvec", vectors.quoted())

@@ -17,18 +17,9 @@ func NewValueReader(record reflect.Type, f io.ReaderAt, size, row int64) (file.B
 
 // NewValueWriters returns the function with which file.WriteBulk begins a file of a struct type made at run time.
 func NewValueWriters(record reflect.Type) (func(io.Writer) (file.BulkWriter[reflect.Value], error), error) {
-	return NewValueWritersWith(record, parquetfile.Layout{})
-}
-
-// NewValueWritersWith is NewValueWriters with the options of a SQL table. Programs have no use for it.
-func NewValueWritersWith(
-	record reflect.Type, layout parquetfile.Layout,
-) (func(io.Writer) (file.BulkWriter[reflect.Value], error), error) {
 	schema, shredder, err := schemaOf(record)
 	return func(w io.Writer) (file.BulkWriter[reflect.Value], error) {
-		out := newWriter(w, schema, shredder)
-		out.layout = layout
-		return valueWriter{out}, nil
+		return valueWriter{newWriter(w, schema, shredder)}, nil
 	}, err
 }
 
@@ -39,3 +30,6 @@ func (r valueReader) Next(v *reflect.Value) error { return r.read(*v) }
 type valueWriter struct{ *writer }
 
 func (w valueWriter) Write(v *reflect.Value) error { return w.write(*v) }
+
+// UseLayout applies the options of a SQL table, before the first row.
+func (w valueWriter) UseLayout(layout parquetfile.Layout) { w.layout = layout }

@@ -9,11 +9,20 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/postgres"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
 // Batches has a batch for each of the tables that are read together. Some may be empty.
 type Batches struct{ Tables []vector.Batch }
+
+// CountRows implements records.Rows.
+func (b *Batches) CountRows() (n int) {
+	for i := range b.Tables {
+		n += b.Tables[i].Len
+	}
+	return n
+}
 
 // ReadTogether reports whether one source reads two tables of a job, because they have the same replication slot. The
 // tables of a query share a temporary one wherever they can.
@@ -65,7 +74,7 @@ func (c *cdc) disagreement(other *cdc) string {
 func OpenTogether(tables []*Table, columns [][]int) stream.Source[Batches] {
 	var members []*cdc
 	var fault string
-	var relations []postgres.CapturedRelation
+	var relations []sqlhooks.Captured
 	shared := capturedTable(tables[0]).slot
 	for i, t := range tables {
 		c := capturedTable(t)
@@ -74,7 +83,7 @@ func OpenTogether(tables []*Table, columns [][]int) stream.Source[Batches] {
 		}
 		r := c.captured(columns[i])
 		relations = append(relations,
-			postgres.CapturedRelation{Relation: r, Name: t.QualifiedName(), WholeRows: c.changes != Upsert})
+			sqlhooks.Captured{Relation: r, Name: t.QualifiedName(), WholeRows: c.changes != Upsert})
 		members, shared.trustsPublication = append(members, c), shared.trustsPublication || c.slot.trustsPublication
 		shared.atomicSnapshot = shared.atomicSnapshot || c.slot.atomicSnapshot
 	}
@@ -85,7 +94,9 @@ func OpenTogether(tables []*Table, columns [][]int) stream.Source[Batches] {
 		}
 		return d
 	}
-	source := postgres.DatabaseBatches(relations, shared.name, newDecoder, shared.options(tables[0].AdHoc)...)
+	together := sqlhooks.CaptureTogether(relations).(postgres.ChangesOption)
+	options := slices.Insert(shared.options(tables[0].AdHoc), 0, together)
+	source := postgres.ChangeBatches(postgres.Relation{}, shared.name, false, newDecoder, options...)
 	if fault != "" {
 		source.Faults = append(source.Faults, fault)
 	}

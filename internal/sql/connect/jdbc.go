@@ -13,6 +13,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/flink-go/flink-go/connectors/postgres"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -86,7 +87,7 @@ func (p *rowParser) row(dst []vector.Value, values [][]byte, oids []uint32, keyO
 type jdbc struct {
 	*database
 	scan        []postgres.TableOption
-	search      postgres.Search
+	search      sqlhooks.Search
 	cache       cacheOptions
 	retries     int
 	exactlyOnce bool

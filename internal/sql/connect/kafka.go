@@ -12,6 +12,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/kafka"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sql/calendar"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/types"
@@ -67,6 +68,9 @@ func newTopic(table *Table, all *options, upsert bool) connector {
 	}
 	cluster := kafkaCluster(o)
 	t.read, t.write = kafkaSource(o, cluster, upsert), kafkaSink(o, cluster, upsert)
+	if upsert {
+		sqlhooks.Kafka(&t.read).ReadAs(sqlhooks.Upserts)
+	}
 	t.spelling = o.choice("key.spelling")
 	return t
 }
@@ -156,7 +160,7 @@ type messageDecoder struct {
 	nullIsRow     bool  // a tombstone is a row whose value is NULL, unless the table has upserts
 	key, value    codec.Decoder
 	envelope      *envelope // nil if no column comes from it
-	attributes    *kafka.Attributes
+	attributes    *sqlhooks.RecordAttributes
 	batch, keyRow *vector.Batch
 	arena         codec.Arena
 	packed        []byte
@@ -251,7 +255,7 @@ func (d *messageDecoder) Rows(v *vector.Batch, from, to int) { v.Slice(d.batch, 
 
 func (d *messageDecoder) UseContext(ctx context.Context) { useContext(ctx, d.key, d.value) }
 
-func (d *messageDecoder) UseAttributes(a *kafka.Attributes) { d.attributes = a }
+func (d *messageDecoder) UseAttributes(a *sqlhooks.RecordAttributes) { d.attributes = a }
 
 func (e *messageEncoder) UseTask(task *stream.RuntimeContext) {
 	e.task = task

@@ -17,6 +17,7 @@ import (
 	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/kafka"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sql/display"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -205,7 +206,7 @@ func TestTimestampTypeAndLeaderEpoch(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := c.(*topic).newDecoder(records.all())
-	d.UseAttributes(&kafka.Attributes{LeaderEpoch: -1})
+	d.UseAttributes(&sqlhooks.RecordAttributes{LeaderEpoch: -1})
 	if _, err := d.Add(&kafka.RawMessage{}); err != nil || !d.batch.Columns[2].IsNull(0) {
 		t.Errorf("a record without an epoch has %+v, %v", d.batch.Columns[2], err)
 	}

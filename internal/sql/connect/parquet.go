@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"reflect"
 	"slices"
 	"strings"
@@ -54,12 +55,26 @@ func (p parquetFiles) sink() (*Sink, error) {
 	if err = cmp.Or(p.check(fields, nil), err); err != nil {
 		return nil, err
 	}
-	create, err := parquet.NewValueWritersWith(record, p.layout)
+	create, err := parquetWriters(record, p.layout)
 	newConverter := func() file.BatchConverter[vector.Batch, reflect.Value] {
 		return &parquetConverter{p.newFileRows(), fields, reflect.New(record).Elem()}
 	}
 	return &Sink{Open: file.WriteBulkBatches(p.path, ".parquet", p.PartitionKeys, newConverter, create,
 		p.sinkOptions...)}, err
+}
+
+// parquetWriters returns the function that begins a file with some layout.
+func parquetWriters(
+	record reflect.Type, layout parquetfile.Layout,
+) (func(io.Writer) (file.BulkWriter[reflect.Value], error), error) {
+	create, err := parquet.NewValueWriters(record)
+	return func(out io.Writer) (file.BulkWriter[reflect.Value], error) {
+		w, err := create(out)
+		if err == nil {
+			w.(interface{ UseLayout(parquetfile.Layout) }).UseLayout(layout)
+		}
+		return w, err
+	}, err
 }
 
 type parquetConverter struct {

@@ -112,7 +112,7 @@ func ownNestedFile(t *testing.T, r *rand.Rand, count int) ([]byte, file.Info) {
 	to := &Table{Columns: nestedColumns}
 	record, _ := parquetFiles{}.structOf(to.fields(to.all(), nil))
 	layout := parquetfile.Layout{PageBytes: 64 << r.IntN(8), RowGroupBytes: 8192 << r.IntN(6)}
-	create, err := parquet.NewValueWritersWith(record, layout)
+	create, err := parquetWriters(record, layout)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/connectors/postgres"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 )
 
@@ -20,7 +21,7 @@ const (
 	// Score is the metadata key of a neighbor's similarity.
 	Score = "score"
 	// MaxNeighbors limits Search.Neighbors.
-	MaxNeighbors = postgres.MaxNeighbors
+	MaxNeighbors = sqlhooks.MaxNeighbors
 )
 
 var vectorSearchOptions = declareOptions("Vector search",
@@ -33,9 +34,9 @@ var vectorSearchOptions = declareOptions("Vector search",
 		"The lists of an IVFFlat index that are searched, by default `ivfflat.probes`"),
 )
 
-func readVectorSearch(t *Table, o *declared) postgres.Search {
-	return postgres.Search{
-		Column: t.Search.Column, Neighbors: t.Search.Neighbors, Metric: postgres.Metric(o.choice("vector-search.metric")),
+func readVectorSearch(t *Table, o *declared) sqlhooks.Search {
+	return sqlhooks.Search{
+		Neighbors: t.Search.Neighbors, Metric: o.choice("vector-search.metric"),
 		Candidates: int(o.integer("vector-search.ef-search")), Probes: int(o.integer("vector-search.probes")),
 	}
 }
@@ -54,7 +55,9 @@ func (j *jdbc) neighbors() (*Lookup, error) {
 		fields = append(fields, codec.Field{Name: Score, Type: j.Columns[i].Type})
 	}
 	return &Lookup{cache: j.cache, open: func(keys []Column) finder {
-		return &rowFinder{postgres.NewSearch(r, j.search, j.retries), rowParser{pgText{zone: j.Zone}, fields}, keys}
+		lookup := postgres.NewLookup(r, []string{j.Search.Column}, j.retries)
+		sqlhooks.SearchNeighbors(lookup, j.search)
+		return &rowFinder{lookup, rowParser{pgText{zone: j.Zone}, fields}, keys}
 	}}, err
 }
 

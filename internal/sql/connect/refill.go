@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/api/stream"
-	"github.com/flink-go/flink-go/connectors/file"
 	"github.com/flink-go/flink-go/connectors/kafka"
 	"github.com/flink-go/flink-go/connectors/postgres"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/engine/refill"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/types"
@@ -53,10 +53,10 @@ func HasRows(ctx context.Context, t *Table) (bool, error) {
 	case inFiles:
 		return hasFiles(c.files().path)
 	case *topic:
-		return kafka.HasRecords(ctx, c.read)
+		return sqlhooks.Kafka(&c.read).HasRecords(ctx)
 	case *jdbc:
 		r, _ := c.relation(nil)
-		return postgres.HasRows(ctx, r)
+		return sqlhooks.Postgres(r).HasRows(ctx)
 	case *pipeline: // it keeps no history
 		return false, nil
 	default:
@@ -152,7 +152,7 @@ func HistoryOf(t *Table) (History, error) {
 			if err != nil {
 				return "", err
 			}
-			n, err := file.Forgotten(state.Discovery)
+			n, err := sqlhooks.ForgottenFiles(state.Discovery)
 			if n == 0 {
 				return "", err
 			}
@@ -165,7 +165,7 @@ func HistoryOf(t *Table) (History, error) {
 			if err != nil {
 				return "", err
 			}
-			return kafka.MissingHistory(ctx, c.read, c.upsert, state.Positions)
+			return sqlhooks.Kafka(&c.read).MissingHistory(ctx, state.Positions)
 		}
 	case *jdbc:
 		h.What, h.Exact = "its current rows", true
@@ -319,8 +319,9 @@ func (t *topic) present() (stream.Source[vector.Batch], error) {
 		return stream.Source[vector.Batch]{}, errors.New("it writes to several topics")
 	}
 	config := kafka.SourceConfig{Cluster: t.read.Cluster, Topics: t.read.Topics, Stop: kafka.Latest()}
+	sqlhooks.Kafka(&config).ReadAs(sqlhooks.Target)
 	return kafka.ReadBatches(config, kafka.BatchFormat[vector.Batch]{
-		MaxRows: t.BatchRows, AwaitsTransactions: true,
+		MaxRows:    t.BatchRows,
 		NewDecoder: func() kafka.BatchDecoder[vector.Batch] { return t.newPresentMessages() },
 	}), nil
 }

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/flink-go/flink-go/connectors/kafka"
-	"github.com/flink-go/flink-go/connectors/postgres"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -23,7 +23,7 @@ func KeyHazard(ctx context.Context, t *Table) (string, error) {
 	}
 	r, _ := j.relation(j.all())
 	r.Key = t.PrimaryKey
-	effects, key, err := postgres.DeletionEffects(ctx, r)
+	effects, key, err := sqlhooks.Postgres(r).DeletionEffects(ctx)
 	if effects == "" {
 		return "", err
 	}
@@ -37,7 +37,7 @@ func KeyHazard(ctx context.Context, t *Table) (string, error) {
 }
 
 // keepsKey reports whether a column is known to return each value of a type as it was written.
-func keepsKey(t types.Type, c postgres.KeyColumn, inUTC bool) bool {
+func keepsKey(t types.Type, c sqlhooks.KeyColumn, inUTC bool) bool {
 	const microseconds = 6
 	switch c.Type {
 	case oidText, oidVarchar:
@@ -74,7 +74,7 @@ type ownKeys struct {
 // newOwnKeys accepts both spellings unless the table names one, because only the sink's state has the choice.
 func (t *topic) newOwnKeys(ctx context.Context) *ownKeys {
 	k := &ownKeys{partitioner: func() (func([]byte) int32, error) {
-		return kafka.KeyPartitioner(ctx, t.read.Cluster, t.read.Topics[0])
+		return sqlhooks.Kafka(&t.read).KeyPartitioner(ctx)
 	}}
 	fields := t.keyFields(t.all())
 	if t.key.asFlink != nil && t.spelling != legacySpelling {

@@ -1,0 +1,147 @@
+package kafka
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
+)
+
+func init() {
+	sqlhooks.Kafka = func(config any) sqlhooks.Topics { return sqlTopics{config.(*SourceConfig)} }
+}
+
+// sqlTopics implements sqlhooks.Topics.
+type sqlTopics struct{ *SourceConfig }
+
+func (c sqlTopics) ReadAs(role sqlhooks.Role) { c.role = role }
+
+func (c sqlTopics) MissingHistory(ctx context.Context, read map[string][][]byte) (string, error) {
+	client, err := c.Cluster.connect(ctx, nil)
+	if err != nil {
+		return "", c.Cluster.reword(err)
+	}
+	defer client.Close()
+	if gone, err := c.replacedTopic(ctx, client, read); err != nil || gone != "" {
+		return gone, err
+	}
+	partitions, err := c.listPartitions(ctx, client)
+	if err != nil || len(partitions) == 0 {
+		return "", err
+	}
+	oldest, err := listOffsets(ctx, client, partitions, logStart, readUncommitted)
+	if err != nil {
+		return "", err
+	}
+	ends := func(ctx context.Context, of []Partition) (map[Partition]int64, error) {
+		return listOffsets(ctx, client, of, logEnd, c.isolation())
+	}
+	start := c.Start.ofHistory()
+	starts, err := lookups{client, "", ends, logStart}.resolve(ctx, start, partitions)
+	if err != nil {
+		return "", err
+	}
+	for _, p := range partitions {
+		from := lookup(starts, p, logStart)
+		// A time that leads to the oldest record may have led to an earlier one.
+		if oldest[p] > 0 && (from < oldest[p] || from == oldest[p] && start.kind == timestamp) {
+			return fmt.Sprintf("the records before offset %d of %v were deleted", oldest[p], p), nil
+		}
+	}
+	if c.role != sqlhooks.Events {
+		return "", nil
+	}
+	return compaction(ctx, client, partitions)
+}
+
+// replacedTopic names a topic that was deleted after the job had read from it, or returns "".
+func (c *SourceConfig) replacedTopic(ctx context.Context, client *kgo.Client, read map[string][][]byte) (string, error) {
+	topics, err := describeTopics(ctx, client, slices.Compact(slices.Sorted(slices.Values(c.Topics))))
+	if err != nil {
+		return "", err
+	}
+	subscribed := c.subscription()
+	for _, split := range slices.Sorted(maps.Keys(read)) {
+		name, _, _ := strings.Cut(split, "/")
+		for _, stored := range read[split] {
+			var at position
+			if err := json.Unmarshal(stored, &at); err != nil {
+				return "", fmt.Errorf("position in %s: %w", split, err)
+			}
+			if t := topics[name]; at.Offset > 0 && subscribed(name) &&
+				(t == nil || errors.Is(topicError(name, t), errNoTopic) || isOtherTopic(at.TopicID, topicID(t))) {
+				return "topic " + name + " was deleted after the job had read from it", nil
+			}
+		}
+	}
+	return "", nil
+}
+
+func (c sqlTopics) HasRecords(ctx context.Context) (bool, error) {
+	client, err := c.Cluster.connect(ctx, nil)
+	if err != nil {
+		return false, c.Cluster.reword(err)
+	}
+	defer client.Close()
+	partitions, err := c.listPartitions(ctx, client)
+	if errors.Is(err, errNoTopic) && len(c.Topics) == 1 {
+		return false, nil
+	}
+	if err != nil || len(partitions) == 0 {
+		return false, err
+	}
+	starts, startErr := listOffsets(ctx, client, partitions, logStart, readUncommitted)
+	ends, endErr := listOffsets(ctx, client, partitions, logEnd, readUncommitted)
+	filled := func(p Partition) bool { return ends[p] > starts[p] }
+	return slices.ContainsFunc(partitions, filled), errors.Join(startErr, endErr)
+}
+
+func (c sqlTopics) KeyPartitioner(ctx context.Context) (func(key []byte) int32, error) {
+	client, err := c.Cluster.connect(ctx, nil)
+	if err != nil {
+		return nil, c.Cluster.reword(err)
+	}
+	defer client.Close()
+	partitions, err := c.listPartitions(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	partitioner := kgo.StickyKeyPartitioner(nil).ForTopic(c.Topics[0])
+	return func(key []byte) int32 {
+		return partitions[partitioner.Partition(&kgo.Record{Key: key}, len(partitions))].Number
+	}, nil
+}
+
+func compaction(ctx context.Context, client *kgo.Client, partitions []Partition) (string, error) {
+	const policy = "cleanup.policy"
+	request := kmsg.NewPtrDescribeConfigsRequest()
+	for topic := range byTopic(partitions) {
+		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{policy},
+		})
+	}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return "", fmt.Errorf("look up %s: %w", policy, err)
+	}
+	for _, topic := range response.Resources {
+		if err := kerr.ErrorForCode(topic.ErrorCode); err != nil {
+			return "", fmt.Errorf("look up %s of topic %s: %w", policy, topic.ResourceName, err)
+		}
+		if slices.ContainsFunc(topic.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+			return c.Name == policy && c.Value != nil && strings.Contains(*c.Value, "compact")
+		}) {
+			return "topic " + topic.ResourceName + " is compacted", nil
+		}
+	}
+	return "", nil
+}
