@@ -8,6 +8,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/internal/engine/refill"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // BatchFormat describes how the rows of batches of type T, such as columns, are published as records.
@@ -96,9 +97,9 @@ func (s *batchSink[T]) WriteTimed(v *T, _ int64) error {
 		case s.server.inputEnded(): // an attempt restored after the end of input must not add a snapshot
 			s.discarding = true
 		case kind == SnapshotBegin:
-			s.markSnapshot(snapshotBegins)
+			s.markSnapshot(topicwire.SnapshotBegins)
 		default:
-			s.markSnapshot(snapshotEnds)
+			s.markSnapshot(topicwire.SnapshotEnds)
 		}
 		if err != nil {
 			s.ctx.Fail(err)
@@ -151,7 +152,7 @@ func BatchSource[T any](topic string, maxRows int, newDecoder func() BatchDecode
 type batchSource[T any] struct {
 	*NettySource[T]
 	maxRows  int
-	followed map[streamID][]share // read positions of the job whose state this job refills
+	followed map[topicwire.StreamID][]topicwire.Share // read positions of the job whose state this job refills
 }
 
 // Next implements stream.Reader. A batch never spans frames, so no watermark falls inside it.

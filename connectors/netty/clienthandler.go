@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/control/subscription"
 	"github.com/flink-go/flink-go/internal/transport/frame"
 	"github.com/flink-go/flink-go/internal/transport/rawio"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // NettyClientHandler is one connection to a sink subtask. One goroutine reads frames into the inbox, and another writes
@@ -21,7 +23,7 @@ import (
 type NettyClientHandler struct {
 	in             *inbox
 	conn           net.Conn
-	welcome        *welcome
+	peer           subscription.Conn
 	frames         atomic.Int64  // number of frames received
 	read           atomic.Int64  // bytes that the task has read since the last credit
 	wantCheckpoint atomic.Bool   // set to request a checkpoint from the publisher
@@ -29,9 +31,12 @@ type NettyClientHandler struct {
 	codecs         []any         // one codec.Reader per stream; only the task accesses them
 
 	mu   sync.Mutex
-	acks []shares
-	held *holding
+	acks []topicwire.Shares
+	held *topicwire.Holding
 }
+
+// handlerOf returns the handler of a connection that the protocol refers to.
+func handlerOf(c *subscription.Conn) *NettyClientHandler { return c.Handler.(*NettyClientHandler) }
 
 // connect reads from a publisher until the connection ends. connected reports whether the handshake succeeded.
 func connect(ctx context.Context, in *inbox, to *RegisterRecord) (connected bool, err error) {
@@ -79,10 +84,7 @@ func (h *NettyClientHandler) handshake(r *bufio.Reader, to *RegisterRecord) erro
 	if err := h.conn.SetDeadline(time.Now().Add(heartbeatTimeout)); err != nil {
 		return err
 	}
-	hello := h.in.hello
-	hello.Streams, hello.Met = h.in.positions()
-	hello.Snapshot = !h.in.loaded.Load()
-	hello.Over, hello.Publisher, hello.PublisherSubtask = h.in.isEndFinal(), to.Job, to.Subtask
+	hello := h.in.helloFor(to)
 	out, err := appendJSON(frame.AppendPreface(nil, []byte(greeting)), frame.Open, &hello)
 	if err != nil {
 		return err
@@ -90,14 +92,14 @@ func (h *NettyClientHandler) handshake(r *bufio.Reader, to *RegisterRecord) erro
 	if _, err := h.conn.Write(out); err != nil {
 		return err
 	}
-	h.welcome = &welcome{job: to.Job}
-	if err := readFirst(r, frame.Answer, "answer", h.welcome); err != nil {
+	h.peer = subscription.Conn{Job: to.Job, Handler: h}
+	if err := readFirst(r, frame.Answer, "answer", &h.peer.Welcome); err != nil {
 		return err
 	}
-	if h.welcome.Refused != "" {
-		return &refusedError{h.welcome.Refused, h.welcome.Reason}
+	if h.peer.Refused != "" {
+		return &refusedError{h.peer.Refused, h.peer.Reason}
 	}
-	h.in.handleWelcome(h.welcome, h)
+	h.in.connected(&h.peer)
 	return h.conn.SetDeadline(time.Time{})
 }
 
@@ -147,7 +149,7 @@ func (h *NettyClientHandler) consumed(f *frame.Header) {
 }
 
 // acknowledge tells the publisher that records up to these positions are no longer needed. Only the task calls it.
-func (h *NettyClientHandler) acknowledge(all []shares) {
+func (h *NettyClientHandler) acknowledge(all []topicwire.Shares) {
 	h.mu.Lock()
 	h.acks = all // acknowledgements are cumulative
 	h.mu.Unlock()
@@ -155,7 +157,7 @@ func (h *NettyClientHandler) acknowledge(all []shares) {
 }
 
 // hold sends the positions of a checkpoint that is complete but not yet final. Only the task calls it.
-func (h *NettyClientHandler) hold(in *holding) {
+func (h *NettyClientHandler) hold(in *topicwire.Holding) {
 	h.mu.Lock()
 	h.held = in
 	h.mu.Unlock()

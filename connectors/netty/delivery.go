@@ -3,6 +3,8 @@ package netty
 import (
 	"fmt"
 	"slices"
+
+	"github.com/flink-go/flink-go/internal/control/subscription"
 )
 
 // Delivery is the delivery guarantee between two jobs.
@@ -23,6 +25,11 @@ const (
 )
 
 var deliveries = []Delivery{AtMostOnce, AtLeastOnce, ExactlyOnce, ExactlyOnceCommitted}
+
+var guarantees = map[Delivery]subscription.Guarantee{
+	AtMostOnce: subscription.AtMostOnce, AtLeastOnce: subscription.AtLeastOnce,
+	ExactlyOnce: subscription.ExactlyOnce, ExactlyOnceCommitted: subscription.Committed,
+}
 
 // retains reports whether sent records are retained until they are acknowledged.
 func (d Delivery) retains() bool { return d != AtMostOnce }

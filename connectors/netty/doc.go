@@ -5,5 +5,6 @@
 // subscriber's NettySource has a NettyClient and a NettyClientHandler for each sink subtask. A RegisterServerHandler
 // resolves topic names, by default in the cluster's registry.
 //
-// docs/design/pipelines.md describes the exactly-once protocol.
+// docs/design/pipelines.md describes the exactly-once protocol. The subscriber's decisions are in
+// internal/control/subscription.
 package netty

@@ -11,6 +11,8 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/subscription"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // restart simulates a publisher failover: it restores a checkpoint as a new generation on a new port.
@@ -47,12 +49,12 @@ func (r *rig) restart(from *serverSnapshot, generation int64) {
 }
 
 // until waits for a condition on the received state, which it evaluates under the lock.
-func (c *client) until(r *rig, what string, ok func(*received) bool) {
+func (c *client) until(r *rig, what string, ok func(*subscription.Received) bool) {
 	r.t.Helper()
 	r.until(what, func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		got := c.received[streamID{}]
+		got := c.receiver.Streams[topicwire.StreamID{}]
 		return got != nil && ok(got)
 	})
 }
@@ -60,7 +62,7 @@ func (c *client) until(r *rig, what string, ok func(*received) bool) {
 // has waits until the client has received all records up to number n.
 func (c *client) has(r *rig, n uint64) {
 	r.t.Helper()
-	c.until(r, "all was received", func(got *received) bool { return minNumber(got.shares) == n })
+	c.until(r, "all was received", func(got *subscription.Received) bool { return topicwire.MinNumber(got.Shares) == n })
 }
 
 // The publisher fails twice while a subscriber subtask that is in no checkpoint stays disconnected. The second attempt
@@ -91,12 +93,12 @@ func TestPositionFromBeforeTwoFailures(t *testing.T) {
 	r.mu.Lock()
 	h := r.subscribers["known"].connected[0]
 	r.mu.Unlock()
-	r.acknowledge(h, []shares{{streamID{}, []share{{0, 4, 3, 500}}}})
+	r.acknowledge(h, []topicwire.Shares{{ID: topicwire.StreamID{}, Shares: []topicwire.Share{{From: 0, To: 4, Generation: 3, Number: 500}}}})
 	r.snapshot(3, 0)
-	had, _ := subtasks[1].positions()
+	had := subtasks[1].helloFor(r.record()).Streams
 	subtasks[1].connect(r)
-	subtasks[1].until(r, "the last one has come", func(got *received) bool { return got.generation == 3 })
-	subtasks[1].until(r, "it hears that records after 100 were taken back", func(got *received) bool { return !allValid(got.generations, had[0].Shares) })
+	subtasks[1].until(r, "the last one has come", func(got *subscription.Received) bool { return got.Generation == 3 })
+	subtasks[1].until(r, "it hears that records after 100 were taken back", func(got *subscription.Received) bool { return !topicwire.AllValid(got.Generations, had[0].Shares) })
 }
 
 // An at-least-once subscriber may acknowledge rolled-back records if its checkpoint completes after the rollback. The
@@ -116,9 +118,9 @@ func TestAcknowledgingRolledBackRecordsKeepsReplacements(t *testing.T) {
 	r.mu.Lock()
 	h := r.subscribers["late"].connected[0]
 	r.mu.Unlock()
-	r.acknowledge(h, []shares{{streamID{}, []share{{0, 4, 1, 200}}}})
+	r.acknowledge(h, []topicwire.Shares{{ID: topicwire.StreamID{}, Shares: []topicwire.Share{{From: 0, To: 4, Generation: 1, Number: 200}}}})
 	c.leave()
-	c.received[streamID{}].shares = []share{{0, 4, 2, 100}} // its task resumes from the next checkpoint
+	c.receiver.Streams[topicwire.StreamID{}].Shares = []topicwire.Share{{From: 0, To: 4, Generation: 2, Number: 100}} // its task resumes from the next checkpoint
 	c.connect(r)
 	c.has(r, 300)
 }
@@ -126,7 +128,7 @@ func TestAcknowledgingRolledBackRecordsKeepsReplacements(t *testing.T) {
 // A journal keeps a bounded number of generations and omits redundant ones. It refuses a position older than that
 // history instead of assuming that it is valid.
 func TestGenerationsAreBounded(t *testing.T) {
-	j := newJournal(streamID{})
+	j := newJournal(topicwire.StreamID{})
 	for g := range int64(3 * maxGenerations) {
 		j.begin(g + 1)
 	}
@@ -147,12 +149,12 @@ func TestGenerationsAreBounded(t *testing.T) {
 	r.journals[0] = j
 	r.mu.Unlock()
 	c := r.subscribe("late", func(h *hello) { h.Delivery = ExactlyOnce })
-	c.until(r, "it has come", func(*received) bool { return true })
+	c.until(r, "it has come", func(*subscription.Received) bool { return true })
 	c.leave()
-	c.received[streamID{}].shares = []share{{0, 4, 1000_000, 10}}
+	c.receiver.Streams[topicwire.StreamID{}].Shares = []topicwire.Share{{From: 0, To: 4, Generation: 1000_000, Number: 10}}
 	c.connect(r)
 	c.ended.Wait()
-	if refused, ok := errors.AsType[*refusedError](c.err); !ok || refused.why != refusedGone || !strings.Contains(refused.reason, "has failed more than") {
+	if refused, ok := errors.AsType[*refusedError](c.err); !ok || refused.why != topicwire.RefusedGone || !strings.Contains(refused.reason, "has failed more than") {
 		t.Errorf("the subscriber was told %v", c.err)
 	}
 }
@@ -161,7 +163,7 @@ func TestGenerationsAreBounded(t *testing.T) {
 func TestEndedStreamsAreRemembered(t *testing.T) {
 	var all []*journal
 	for subtask := range 20 {
-		j := newJournal(streamID{Subtask: subtask})
+		j := newJournal(topicwire.StreamID{Subtask: subtask})
 		for g := range int64(50) {
 			j.begin(g + 1)
 			j.next += 10
@@ -176,15 +178,15 @@ func TestEndedStreamsAreRemembered(t *testing.T) {
 	j := all[0]
 	j.begin(60)
 	for _, x := range []struct {
-		at   share
+		at   topicwire.Share
 		want uint64
-	}{{share{Generation: 50, Number: 500}, 500}, {share{Generation: 51, Number: 500}, 500}, {share{Generation: 51, Number: 510}, 500}, {share{Generation: 49, Number: 500}, 490}} {
-		if got := validUpTo(j.generations, &x.at); got != x.want || len(j.generations) > 2 {
+	}{{topicwire.Share{Generation: 50, Number: 500}, 500}, {topicwire.Share{Generation: 51, Number: 500}, 500}, {topicwire.Share{Generation: 51, Number: 510}, 500}, {topicwire.Share{Generation: 49, Number: 500}, 490}} {
+		if got := topicwire.ValidUpTo(j.generations, &x.at); got != x.want || len(j.generations) > 2 {
 			t.Errorf("of record %d of generation %d all up to %d holds, want %d; there are %d generations", x.at.Number, x.at.Generation, got, x.want, len(j.generations))
 		}
 	}
 	for era := range int64(30) {
-		all = append([]*journal{{id: streamID{Era: era + 1}, next: 1, sealed: true}}, all...)
+		all = append([]*journal{{id: topicwire.StreamID{Era: era + 1}, next: 1, sealed: true}}, all...)
 	}
 	if all = forgetEnded(all, 10); len(all) != 10 || all[9].id.Era != 21 {
 		t.Errorf("%d streams are left, want the latest 10", len(all))
@@ -202,17 +204,17 @@ func TestUnreadRecordsAreDiscardedOnRollback(t *testing.T) {
 	r.write(100)
 	c.has(r, 200)
 	r.complete(1) // sends a Line frame with the final line and the sent position
-	c.until(r, "record 100 is final", func(got *received) bool { return got.final == 100 })
+	c.until(r, "record 100 is final", func(got *subscription.Received) bool { return got.Final == 100 })
 	r.restart(first, 2)
 	c.connect(r)
-	c.until(r, "it is connected again", func(got *received) bool { return got.generation == 2 })
+	c.until(r, "it is connected again", func(got *subscription.Received) bool { return got.Generation == 2 })
 	items, err := c.take(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, i := range items {
-		if last := i.head.Seq + uint64(max(i.head.Records, 1)) - 1; i.welcome == nil && i.from.welcome.Generation == 1 && last > 100 {
-			t.Errorf("the task reads a %s frame up to record %d, those after 100 were taken back", i.head.Kind, last)
+		if last := i.Head.Seq + uint64(max(i.Head.Records, 1)) - 1; i.Kind == subscription.Frame && i.From.Generation == 1 && last > 100 {
+			t.Errorf("the task reads a %s frame up to record %d, those after 100 were taken back", i.Head.Kind, last)
 		}
 	}
 }

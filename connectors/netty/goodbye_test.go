@@ -60,7 +60,7 @@ func TestGoodbyeReachesARestartedPublisher(t *testing.T) {
 // sayGoodbye connects a subtask that has finished reading, and waits until the publisher has received its goodbye.
 func (r *rig) sayGoodbye(job core.JobID, subtask int, again bool) *client {
 	c := r.client("billing", func(h *hello) { h.Job, h.Subtask, h.Parallelism = job, subtask, 2 })
-	c.wakeTask, c.endFinal = func() {}, again
+	c.wakeTask, c.receiver.EndFinal = func() {}, again
 	c.finish()
 	c.connect(r)
 	r.until("the goodbye", func() bool {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/subscription"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // A publisher's checkpoint omits records that all subscriber subtasks hold in a complete checkpoint, provided they were
@@ -20,11 +22,11 @@ func TestCheckpointOmitsHeldRecords(t *testing.T) {
 	}
 	r.until("it has come", func() bool { return len(r.handlers) == 2 })
 	r.write(1000)
-	says := func(subtask int, in holding) {
+	says := func(subtask int, in topicwire.Holding) {
 		r.mu.Lock()
 		h := r.subscribers["billing"].connected[subtask]
 		r.mu.Unlock()
-		in.Streams = []shares{{streamID{}, []share{{2 * subtask, 2 * (subtask + 1), 1, 600}}}}
+		in.Streams = []topicwire.Shares{{ID: topicwire.StreamID{}, Shares: []topicwire.Share{{From: 2 * subtask, To: 2 * (subtask + 1), Generation: 1, Number: 600}}}}
 		r.recordHold(h, &in)
 	}
 	has := func(what string, checkpoint, unbroken int64, want uint64) *serverSnapshot {
@@ -36,21 +38,21 @@ func TestCheckpointOmitsHeldRecords(t *testing.T) {
 		return s
 	}
 	has("nothing is held", 5, 3, 1).release()
-	says(0, holding{Checkpoint: 7, From: 4, To: 5})
+	says(0, topicwire.Holding{Checkpoint: 7, From: 4, To: 5})
 	has("one subtask has told", 6, 3, 1).release()
-	says(1, holding{Checkpoint: 7, From: 3, To: 5})
+	says(1, topicwire.Holding{Checkpoint: 7, From: 3, To: 5})
 	has("all have told", 7, 3, 601).release()
 	has("a subtask of the publisher has begun anew since", 8, 4, 1).release()
 	has("it is a savepoint", 9, 0, 1).release()
-	says(0, holding{Checkpoint: 8, From: 9, To: 10})
-	says(1, holding{Checkpoint: 8, From: 9, To: 9})
+	says(0, topicwire.Holding{Checkpoint: 8, From: 9, To: 10})
+	says(1, topicwire.Holding{Checkpoint: 8, From: 9, To: 9})
 	has("a stream was read beyond the checkpoint", 10, 3, 1).release()
 	if first := r.journals[0].entries[0].from; first != 1 {
 		t.Errorf("the log begins with record %d before anything is acknowledged", first)
 	}
 
 	from := has("all were read before it", 11, 3, 601)
-	if at := from.subscribers[0].Positions[0].Shares; !slices.Equal(at, []share{{0, 4, 1, 600}}) {
+	if at := from.subscribers[0].Positions[0].Shares; !slices.Equal(at, []topicwire.Share{{From: 0, To: 4, Generation: 1, Number: 600}}) {
 		t.Errorf("the subscriber is known to have %v", at)
 	}
 	r.restart(from, 2)
@@ -75,7 +77,7 @@ func TestSubscriberIsNotifiedOfCheckpoints(t *testing.T) {
 		r.write(100)
 		r.snapshot(checkpoint+1, 0).release()
 		r.complete(checkpoint + 1)
-		c.until(r, "the checkpoint is final", func(got *received) bool { return got.final == r.next })
+		c.until(r, "the checkpoint is final", func(got *subscription.Received) bool { return got.Final == r.next })
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"sort"
 
 	"github.com/flink-go/flink-go/internal/transport/frame"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // entry is an immutable journal element in wire format: a batch of records, a watermark, idleness or the end of input.
@@ -50,7 +51,7 @@ type piece struct {
 }
 
 // of returns the piece of the entry that belongs to share s. ok is false if the entry has nothing new for s.
-func (e *entry) of(s *share) (p piece, whole, ok bool) {
+func (e *entry) of(s *topicwire.Share) (p piece, whole, ok bool) {
 	if e.last() <= s.Number {
 		return p, false, false
 	}
@@ -100,15 +101,15 @@ func (e *entry) appendTo(dst []byte) ([]byte, error) {
 
 // journal is the log of one stream: the entries that subscribers may still request. NettyServer.mu guards it.
 type journal struct {
-	id          streamID
-	generations []generation // oldest first, with increasing Begins
-	forgotten   int64        // latest evicted generation; older positions cannot be validated
-	entries     []*entry     // spilled entries come first; spilling replaces an entry with a copy
-	dropped     int          // number of entries dropped before entries[0]
-	next        uint64       // next sequence number, starting at 1
-	gone        uint64       // records up to this number have been dropped
-	stored      uint64       // the latest checkpoint omits the records up to this number
-	final       uint64       // records up to this number will never be rolled back
+	id          topicwire.StreamID
+	generations []topicwire.Generation // oldest first, with increasing Begins
+	forgotten   int64                  // latest evicted generation; older positions cannot be validated
+	entries     []*entry               // spilled entries come first; spilling replaces an entry with a copy
+	dropped     int                    // number of entries dropped before entries[0]
+	next        uint64                 // next sequence number, starting at 1
+	gone        uint64                 // records up to this number have been dropped
+	stored      uint64                 // the latest checkpoint omits the records up to this number
+	final       uint64                 // records up to this number will never be rolled back
 	barriers    []barrierMark
 	sealed      bool   // closed by a rescale or a change of the record type
 	schema      []byte // record schema; nil means the server's current schema
@@ -126,7 +127,7 @@ type barrierMark struct {
 
 func (b *barrierMark) first() int64 { return cmp.Or(b.First, b.Checkpoint) }
 
-func newJournal(id streamID) *journal { return &journal{id: id, next: 1} }
+func newJournal(id topicwire.StreamID) *journal { return &journal{id: id, next: 1} }
 
 func (j *journal) last() uint64 { return j.next - 1 }
 
@@ -265,7 +266,7 @@ func (j *journal) begin(id int64) {
 	for n > 0 && j.generations[n-1].Begins >= j.last() {
 		n--
 	}
-	j.generations = append(j.generations[:n], generation{id, j.last()})
+	j.generations = append(j.generations[:n], topicwire.Generation{ID: id, Begins: j.last()})
 	if over := len(j.generations) - maxGenerations; over > 0 {
 		j.forgotten = j.generations[over-1].ID
 		j.generations = slices.Delete(j.generations, 0, over)
@@ -303,17 +304,17 @@ func generationAt(registered, latest int64) int64 {
 //	u32 index length | i32 group | i64 write time | u32 record count | index, 12 bytes per group | frame
 
 type journalState struct {
-	ID          streamID      `json:"id"`
-	Generations []generation  `json:"generations"`
-	Forgotten   int64         `json:"forgotten,omitempty"`
-	Next        uint64        `json:"next"`
-	Gone        uint64        `json:"gone"`
-	Final       uint64        `json:"final"`
-	Borders     []barrierMark `json:"borders,omitempty"`
-	Sealed      bool          `json:"sealed,omitempty"`
-	Ended       bool          `json:"ended,omitempty"`
-	Schema      []byte        `json:"schema,omitempty"`
-	Entries     int           `json:"entries"`
+	ID          topicwire.StreamID     `json:"id"`
+	Generations []topicwire.Generation `json:"generations"`
+	Forgotten   int64                  `json:"forgotten,omitempty"`
+	Next        uint64                 `json:"next"`
+	Gone        uint64                 `json:"gone"`
+	Final       uint64                 `json:"final"`
+	Borders     []barrierMark          `json:"borders,omitempty"`
+	Sealed      bool                   `json:"sealed,omitempty"`
+	Ended       bool                   `json:"ended,omitempty"`
+	Schema      []byte                 `json:"schema,omitempty"`
+	Entries     int                    `json:"entries"`
 }
 
 func (j *journal) state() journalState {

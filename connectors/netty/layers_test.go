@@ -11,7 +11,7 @@ var (
 // Compile-time checks that the sink has a server with handlers, and the source has clients with handlers.
 var (
 	_ = func(s *NettySink[int]) (*NettyServer, []*NettyServerHandler) { return s.server, s.server.handlers }
-	_ = func(c *NettyClient, s *NettySource[int]) (bool, map[*NettyClientHandler]bool) {
-		return c.in == s.in, s.handlers
+	_ = func(c *NettyClient, s *NettySource[int], h *NettyClientHandler) bool {
+		return c.in == s.in && h.in == s.in
 	}
 )

@@ -121,8 +121,8 @@ func TestTLSRequiresBothSettings(t *testing.T) {
 				_, plain := connect(t.Context(), reader.inbox, r.record())
 				reader.dial, reader.secret = new(settings).dial, secretOf("letters", p)
 				_, foreign := connect(t.Context(), reader.inbox, r.record())
-				if plain == nil || foreign == nil || len(reader.items) > 0 {
-					t.Errorf("without the secret: %v, with another one: %v, got %d frames; want two errors and nothing", plain, foreign, len(reader.items))
+				if plain == nil || foreign == nil || reader.receiver.Queued() > 0 {
+					t.Errorf("without the secret: %v, with another one: %v, got %d frames; want two errors and nothing", plain, foreign, reader.receiver.Queued())
 				}
 				reader.secret = secretOf("numbers", p)
 			}

@@ -6,16 +6,16 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/datagen"
 	"github.com/flink-go/flink-go/connectors/internal/connectortest"
+	"github.com/flink-go/flink-go/internal/control/subscription"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 func TestLossesAreReportedOnce(t *testing.T) {
-	in := &inbox{
-		hello: hello{Delivery: AtLeastOnce, OnMissing: SkipToEarliest}, received: map[streamID]*received{},
-		wakeTask: func() {},
-	}
-	in.handleWelcome(&welcome{Streams: []streamWelcome{{Shares: []share{{Number: 9}}, Missing: &gap{3, 9}}}}, nil)
+	in := &inbox{receiver: newReceiver(t, &hello{Delivery: AtLeastOnce, OnMissing: SkipToEarliest})}
+	served := topicwire.StreamWelcome{Shares: []topicwire.Share{{Number: 9}}, Missing: &topicwire.Gap{First: 3, Last: 9}}
+	in.connected(&subscription.Conn{Welcome: topicwire.Welcome{Streams: []topicwire.StreamWelcome{served}}})
 	for range 2 {
-		if err := in.subtasksEnded(map[streamID]StreamEnd{{}: {Number: 50}}); err != nil {
+		if err := in.subtasksEnded(map[topicwire.StreamID]subscription.End{{}: {Number: 50}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -89,11 +89,11 @@ func (s *NettySource[T]) metrics() {
 			return value()
 		})
 	}
-	gauge("connections", func() float64 { return float64(in.connections) })
-	gauge("missingRecords", func() float64 { return float64(in.missing) })
-	gauge("receivedNotRead", func() float64 { return float64(len(in.items)) })
-	gauge("waitingForTopic", func() float64 { return oneIf(in.waiting()) })
-	gauge("disconnectedPublishers", func() float64 { return oneIf(!in.inputDone) * float64(max(in.publishers-in.connections, 0)) })
+	gauge("connections", func() float64 { return float64(in.publishers.Connections) })
+	gauge("missingRecords", func() float64 { return float64(in.receiver.Missing) })
+	gauge("receivedNotRead", func() float64 { return float64(in.receiver.Queued()) })
+	gauge("waitingForTopic", func() float64 { return oneIf(in.publishers.Awaited()) })
+	gauge("disconnectedPublishers", func() float64 { return float64(in.publishers.Disconnected()) })
 }
 
 func oneIf(set bool) float64 {

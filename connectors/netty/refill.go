@@ -1,11 +1,6 @@
 package netty
 
-import (
-	"encoding/json"
-	"slices"
-
-	"github.com/flink-go/flink-go/core"
-)
+import "github.com/flink-go/flink-go/internal/control/subscription"
 
 // forRefill returns the options for a source in a temporary job that refills state. The publisher retains nothing for
 // this source, so it needs no cleanup, and the source fails if it loses changes of a table. The new version of the job
@@ -16,29 +11,10 @@ func (o options) forRefill() options {
 }
 
 // Follow implements refill.Follower.
-func (s *batchSource[T]) Follow(positions [][]byte) error {
-	s.followed = map[streamID][]share{}
-	for _, stored := range positions {
-		var p position
-		if err := json.Unmarshal(stored, &p); err != nil {
-			return err
-		}
-		for _, r := range p.Streams {
-			s.followed[r.ID] = append(s.followed[r.ID], r.Shares...)
-		}
-	}
-	return nil
+func (s *batchSource[T]) Follow(positions [][]byte) (err error) {
+	s.followed, err = subscription.ParsePositions(positions)
+	return err
 }
 
 // HasFollowed implements refill.Follower.
-func (s *batchSource[T]) HasFollowed() bool {
-	for id, r := range s.streams {
-		behind := func(own share) bool {
-			return beyond(cut(s.followed[id], core.KeyGroupRange{From: own.From, To: own.To}), own.Number)
-		}
-		if !r.over() && slices.ContainsFunc(r.Shares, behind) {
-			return false
-		}
-	}
-	return s.loading.Done
-}
+func (s *batchSource[T]) HasFollowed() bool { return s.reader.HasRead(s.followed) }

@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/internal/transport/frame"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // NettyServer serves the output of one sink subtask to its subscribers. The task appends entries and the server's
@@ -215,7 +216,7 @@ func (s *NettyServer) append(e entry, h frame.Header) {
 	j := s.journals[0]
 	e.wire = s.blocks.keep(e.wire, j.last()+uint64(e.count))
 	j.add(e, h)
-	if h.Flags&inSnapshot != 0 && h.Kind == frame.Watermark && h.Arg == snapshotBegins {
+	if h.Flags&topicwire.InSnapshot != 0 && h.Kind == frame.Watermark && h.Arg == topicwire.SnapshotBegins {
 		s.snapshotAt = j.last()
 	}
 	s.swept = min(s.swept, s.memory) // another goroutine may have swept meanwhile
@@ -284,7 +285,7 @@ func (x *subscriber) consumed(j *journal) uint64 {
 	if x.Delivery.retains() {
 		for i := range x.Positions {
 			if x.Positions[i].ID == j.id {
-				return minNumber(x.Positions[i].Shares)
+				return topicwire.MinNumber(x.Positions[i].Shares)
 			}
 		}
 		return j.gone // the subscriber has no position in this journal yet

@@ -18,7 +18,9 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/control/subscription"
 	"github.com/flink-go/flink-go/internal/transport/frame"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // eventTimeout is how long tests wait for an expected event.
@@ -52,7 +54,7 @@ func newRig(t *testing.T, change func(*serverConfig)) *rig {
 	if change != nil {
 		change(&cfg)
 	}
-	j := newJournal(streamID{})
+	j := newJournal(topicwire.StreamID{})
 	j.begin(cfg.generation)
 	r.NettyServer = newServer(context.Background(), cfg, []*journal{j}, nil)
 	t.Cleanup(r.close)
@@ -124,12 +126,20 @@ func (r *rig) client(name string, change func(*hello)) *client {
 		dial: func(ctx context.Context, address string, _ []byte) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)
 		},
-		received: map[streamID]*received{},
 	}
 	if change != nil {
 		change(&c.hello)
 	}
+	c.receiver = newReceiver(r.t, &c.hello)
 	return c
+}
+
+func newReceiver(t testing.TB, h *hello) *subscription.Receiver {
+	_, receiver, err := subscription.New(h.protocol(), subscription.Restored{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return receiver
 }
 
 // connect opens a connection to the rig, closing the previous one first.
@@ -176,15 +186,15 @@ func (c *client) read(t *testing.T, n int, acknowledge bool) {
 			}
 		}
 		for _, i := range items {
-			if i.welcome != nil || i.head.Kind != frame.Data {
+			if i.Kind != subscription.Frame || i.Head.Kind != frame.Data {
 				continue
 			}
-			for b := i.payload; len(b) > 0; b = b[8:] {
+			for b := i.Payload; len(b) > 0; b = b[8:] {
 				c.got = append(c.got, binary.LittleEndian.Uint64(b))
 			}
-			i.from.consumed(&i.head)
+			handlerOf(i.From).consumed(&i.Head)
 			if acknowledge {
-				i.from.acknowledge([]shares{{streamID{}, []share{{0, 4, 1, i.head.Seq + uint64(i.head.Records) - 1}}}})
+				handlerOf(i.From).acknowledge([]topicwire.Shares{{ID: topicwire.StreamID{}, Shares: []topicwire.Share{{From: 0, To: 4, Generation: 1, Number: i.Head.Seq + uint64(i.Head.Records) - 1}}}})
 			}
 		}
 	}
@@ -294,7 +304,7 @@ func TestMetricsIncludeRestoredEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg.listener, cfg.metrics = l, told
-	j := newJournal(streamID{})
+	j := newJournal(topicwire.StreamID{})
 	j.begin(cfg.generation)
 	j.add(entry{count: 1, wire: make([]byte, 900)}, frame.Header{Kind: frame.Data, Records: 1})
 	newServer(t.Context(), cfg, []*journal{j}, nil).close()
@@ -420,11 +430,11 @@ func TestSlowSubscriberIsDropped(t *testing.T) {
 		r.until("it was acknowledged", func() bool { return r.subscribers["quick"].consumed(r.journals[0]) == r.next })
 	}
 	r.until("it was dropped", func() bool { return r.subscribers["slow"] == nil && !r.blocked.Load() })
-	slow.received[streamID{}] = &received{shares: []share{{0, 4, 1, 5}}}
+	slow.receiver.Streams[topicwire.StreamID{}] = &subscription.Received{Shares: []topicwire.Share{{From: 0, To: 4, Generation: 1, Number: 5}}}
 	slow.connect(r)
 	slow.ended.Wait()
 	refused, ok := errors.AsType[*refusedError](slow.err)
-	if !ok || refused.why != refusedGone || !strings.Contains(refused.reason, "records 6 to ") {
+	if !ok || refused.why != topicwire.RefusedGone || !strings.Contains(refused.reason, "records 6 to ") {
 		t.Errorf("the subscriber was told %v", slow.err)
 	}
 }
@@ -494,15 +504,15 @@ func TestSubscriberSkipsMissingRecords(t *testing.T) {
 			// otherwise the old connection would satisfy the next wait
 			r.until("it has left", func() bool { return len(r.handlers) == 0 })
 			c.mu.Lock()
-			c.items, c.missing = nil, 0
-			c.received[streamID{}] = &received{shares: []share{{0, 4, 1, 5}}}
+			c.receiver = newReceiver(t, &c.hello)
+			c.receiver.Streams[topicwire.StreamID{}] = &subscription.Received{Shares: []topicwire.Share{{From: 0, To: 4, Generation: 1, Number: 5}}}
 			c.mu.Unlock()
 			c.connect(r)
 			r.until("it has come", func() bool { return len(r.handlers) == 1 })
 			r.write(1000)
 			c.read(t, int(4001-x.first), true)
-			if c.got[0] != x.first || c.missing != x.missing {
-				t.Errorf("it goes on with record %d without %d others, want %d and %d", c.got[0], c.missing, x.first, x.missing)
+			if c.got[0] != x.first || c.receiver.Missing != x.missing {
+				t.Errorf("it goes on with record %d without %d others, want %d and %d", c.got[0], c.receiver.Missing, x.first, x.missing)
 			}
 		})
 	}
@@ -517,15 +527,15 @@ func TestLateSubscriberReceivesEndOfInput(t *testing.T) {
 	r.append(entry{count: 1, group: allGroups, wire: make([]byte, frame.HeaderSize)}, frame.Header{Kind: frame.End})
 	r.push()
 	first.read(t, 100, false)
-	first.until(r, "it has read the end", func(got *received) bool { return minNumber(got.shares) == 101 })
+	first.until(r, "it has read the end", func(got *subscription.Received) bool { return topicwire.MinNumber(got.Shares) == 101 })
 	r.mu.Lock()
 	h := r.handlers[0]
 	r.mu.Unlock()
-	r.acknowledge(h, []shares{{streamID{}, []share{{0, 4, 1, 101}}}})
+	r.acknowledge(h, []topicwire.Shares{{ID: topicwire.StreamID{}, Shares: []topicwire.Share{{From: 0, To: 4, Generation: 1, Number: 101}}}})
 	late := r.subscribe("late", nil)
-	late.until(r, "it has read the end", func(got *received) bool { return minNumber(got.shares) == 101 })
+	late.until(r, "it has read the end", func(got *subscription.Received) bool { return topicwire.MinNumber(got.Shares) == 101 })
 	items, err := late.take(nil)
-	if err != nil || !slices.ContainsFunc(items, func(i inbound) bool { return i.head.Kind == frame.End }) {
+	if err != nil || !slices.ContainsFunc(items, func(i subscription.Item) bool { return i.Head.Kind == frame.End }) {
 		t.Errorf("it got %d frames, and no end among them (%v)", len(items), err)
 	}
 }
@@ -539,9 +549,9 @@ func TestLatencyMarkersFollowRecords(t *testing.T) {
 	m := &operator.LatencyMarker{Source: core.OperatorID{7}, Subtask: 3, At: 12345}
 	r.latency([]*operator.LatencyMarker{m})
 	r.push()
-	marks := func(i inbound) bool { return i.latency != nil }
+	marks := func(i subscription.Item) bool { return i.Marker != nil }
 	for _, c := range []*client{a, b} {
-		var all []inbound
+		var all []subscription.Item
 		for late := time.After(eventTimeout); !slices.ContainsFunc(all, marks); {
 			items, err := c.take(nil)
 			if err != nil {
@@ -558,10 +568,12 @@ func TestLatencyMarkersFollowRecords(t *testing.T) {
 			}
 		}
 		at := slices.IndexFunc(all, marks)
-		if got := all[at].latency; *got != *m {
+		if got := all[at].Marker; *got != *m {
 			t.Errorf("%s got %+v, want %+v", c.hello.Name, got, m)
 		}
-		if !slices.ContainsFunc(all[:at], func(i inbound) bool { return i.head.Kind == frame.Data && i.head.Seq+uint64(i.head.Records) == 101 }) {
+		if !slices.ContainsFunc(all[:at], func(i subscription.Item) bool {
+			return i.Head.Kind == frame.Data && i.Head.Seq+uint64(i.Head.Records) == 101
+		}) {
 			t.Errorf("%s got the marker before the records", c.hello.Name)
 		}
 	}
@@ -592,7 +604,7 @@ func TestStartPositionsOfSubscribers(t *testing.T) {
 	r.forget(r.subscribers["other"])
 	r.mu.Unlock()
 	// as if it had connected to another subtask first
-	other.received = map[streamID]*received{{Subtask: 1}: {shares: []share{{0, 4, 1, 7}}}}
+	other.receiver.Streams = map[topicwire.StreamID]*subscription.Received{{Subtask: 1}: {Shares: []topicwire.Share{{From: 0, To: 4, Generation: 1, Number: 7}}}}
 	other.connect(r)
 	r.until("it has come again", func() bool { return len(r.handlers) == 4 })
 	r.write(1000)
@@ -608,7 +620,7 @@ func TestStartPositionsOfSubscribers(t *testing.T) {
 	for id, want := range map[int64]string{5: "records 501 to 800 of", 4: "it knows 5 to 8", 9: "it knows 5 to 8"} {
 		c := r.subscribe("too early", func(h *hello) { h.Start.Checkpoint = id })
 		c.ended.Wait()
-		if refused, ok := errors.AsType[*refusedError](c.err); !ok || refused.why != refusedGone || !strings.Contains(refused.reason, want) {
+		if refused, ok := errors.AsType[*refusedError](c.err); !ok || refused.why != topicwire.RefusedGone || !strings.Contains(refused.reason, want) {
 			t.Errorf("from checkpoint %d: told %v, want %q", id, c.err, want)
 		}
 	}
@@ -630,8 +642,8 @@ func TestSubscriberWithAnotherParallelism(t *testing.T) {
 	r.mu.Lock()
 	h := r.subscribers["billing"].connected[1]
 	r.mu.Unlock()
-	all := share{2, 4, 1, 1001}
-	r.acknowledge(h, []shares{{streamID{}, []share{all}}})
+	all := topicwire.Share{From: 2, To: 4, Generation: 1, Number: 1001}
+	r.acknowledge(h, []topicwire.Shares{{ID: topicwire.StreamID{}, Shares: []topicwire.Share{all}}})
 	r.handleGoodbye(h)
 	slow.leave()
 	quick.leave()
@@ -639,24 +651,22 @@ func TestSubscriberWithAnotherParallelism(t *testing.T) {
 
 	one := subtask(0, 1)
 	for _, knows := range []string{"nothing", "what the quick subtask had read"} {
+		var items []subscription.Item
 		r.until("a subtask that knows "+knows+" hears of the end", func() bool {
 			one.mu.Lock()
 			defer one.mu.Unlock()
-			return slices.ContainsFunc(one.items, func(i inbound) bool { return i.head.Kind == frame.End })
+			items = append(items, one.receiver.Take(nil)...)
+			return slices.ContainsFunc(items, func(i subscription.Item) bool { return i.Head.Kind == frame.End })
 		})
-		items, err := one.take(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
 		records := uint32(0)
 		for _, i := range items {
-			records += i.head.Records
+			records += i.Head.Records
 		}
 		if records != 500 {
 			t.Errorf("a subtask that knows %s got %d records, want the 500 that the slow one had not read", knows, records)
 		}
 		one.leave()
-		one.received[streamID{}] = &received{shares: []share{all}}
+		one.receiver.Streams[topicwire.StreamID{}] = &subscription.Received{Shares: []topicwire.Share{all}}
 		one.connect(r)
 	}
 }
@@ -667,7 +677,7 @@ func TestOldStreamsComeFirst(t *testing.T) {
 	r := newRig(t, func(c *serverConfig) { c.keepBytes = 1 << 30 })
 	r.write(records)
 	r.mu.Lock()
-	fresh := newJournal(streamID{Era: 5})
+	fresh := newJournal(topicwire.StreamID{Era: 5})
 	fresh.begin(1)
 	r.journals[0].sealed = true
 	r.journals = []*journal{fresh, r.journals[0]}
@@ -681,9 +691,9 @@ func TestOldStreamsComeFirst(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, i := range items {
-			if i.welcome == nil && i.head.Kind == frame.Data && i.head.Gate == 1 {
-				has = i.head.Seq + uint64(i.head.Records) - 1
-				i.from.consumed(&i.head)
+			if i.Kind == subscription.Frame && i.Head.Kind == frame.Data && i.Head.Gate == 1 {
+				has = i.Head.Seq + uint64(i.Head.Records) - 1
+				handlerOf(i.From).consumed(&i.Head)
 			}
 		}
 		if len(items) > 0 {
@@ -712,10 +722,10 @@ func TestNewStreamHasAGap(t *testing.T) {
 	r.forget(r.subscribers["away"])
 	r.mu.Unlock()
 	// it subscribed before the rescale
-	c.joinedEra, c.received = 0, map[streamID]*received{{}: {shares: []share{{0, 4, 1, 700}}}}
+	c.receiver.JoinedEra, c.receiver.Streams = 0, map[topicwire.StreamID]*subscription.Received{{}: {Shares: []topicwire.Share{{From: 0, To: 4, Generation: 1, Number: 700}}}}
 	c.connect(r)
 	c.ended.Wait()
-	if refused, ok := errors.AsType[*refusedError](c.err); !ok || refused.why != refusedGone || !strings.Contains(refused.reason, "records 1 to 500 of") {
+	if refused, ok := errors.AsType[*refusedError](c.err); !ok || refused.why != topicwire.RefusedGone || !strings.Contains(refused.reason, "records 1 to 500 of") {
 		t.Errorf("the subscriber was told %v", c.err)
 	}
 }
@@ -737,7 +747,8 @@ func TestNewSubscriberKnowsOldStreams(t *testing.T) {
 	r.forget(r.subscribers["new"])
 	r.mu.Unlock()
 	// As if it had connected to another subtask first.
-	c.items, c.got, c.received = nil, nil, map[streamID]*received{{Subtask: 1}: {shares: []share{{0, 4, 1, 7}}}}
+	c.receiver.Take(nil)
+	c.got, c.receiver.Streams = nil, map[topicwire.StreamID]*subscription.Received{{Subtask: 1}: {Shares: []topicwire.Share{{From: 0, To: 4, Generation: 1, Number: 7}}}}
 	c.connect(r)
 	c.read(t, 200, true)
 	if c.got[0] != 301 {
@@ -776,15 +787,15 @@ func TestNamesOfSubscribers(t *testing.T) {
 	first := r.subscribe("billing", func(h *hello) { h.Attempt = 5 })
 	r.until("it has come", func() bool { return len(r.handlers) == 1 })
 	for _, x := range []struct {
-		why    refusal
+		why    topicwire.Refusal
 		change func(*hello)
 		want   string
 	}{
-		{refusedTaken, nil, `under the name "billing" already`},
-		{refusedOld, func(h *hello) { h.Job, h.Attempt = first.hello.Job, 4 }, "a newer attempt"},
-		{refusedTaken, func(h *hello) { h.Job, h.Operator = first.hello.Job, core.OperatorID{1} }, "name one of them by netty.As"},
-		{refusedOld, func(h *hello) { h.Topic = "letters" }, `here is topic "numbers"`},
-		{refusedInvalid, func(h *hello) { h.Job, h.Parallelism = first.hello.Job, 5 }, "have 4 groups"},
+		{topicwire.RefusedTaken, nil, `under the name "billing" already`},
+		{topicwire.RefusedOld, func(h *hello) { h.Job, h.Attempt = first.hello.Job, 4 }, "a newer attempt"},
+		{topicwire.RefusedTaken, func(h *hello) { h.Job, h.Operator = first.hello.Job, core.OperatorID{1} }, "name one of them by netty.As"},
+		{topicwire.RefusedOld, func(h *hello) { h.Topic = "letters" }, `here is topic "numbers"`},
+		{topicwire.RefusedInvalid, func(h *hello) { h.Job, h.Parallelism = first.hello.Job, 5 }, "have 4 groups"},
 	} {
 		c := r.subscribe("billing", x.change)
 		c.ended.Wait()
@@ -827,7 +838,7 @@ func TestReusedPortRefusesStaleClient(t *testing.T) {
 	subtask.Subtask, job.Job = 1, core.NewJobID()
 	for _, to := range []*RegisterRecord{subtask, job} {
 		err := connectWithRetry(t.Context(), c.inbox, to)
-		if refused, ok := errors.AsType[*refusedError](err); !ok || refused.why != refusedOld {
+		if refused, ok := errors.AsType[*refusedError](err); !ok || refused.why != topicwire.RefusedOld {
 			t.Errorf("subtask %d of job %s was looked for and subtask 0 of job %s found: %v, want to be refused", to.Subtask, to.Job, r.cfg.job, err)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/transport/frame"
 	"github.com/flink-go/flink-go/internal/transport/rawio"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // NettyServerHandler is the connection to one subscriber subtask. One goroutine reads from the client. A sender
@@ -47,9 +48,9 @@ type NettyServerHandler struct {
 
 // cursor is a connection's send position in a journal.
 type cursor struct {
-	next   int     // index of the next entry
-	shares []share // Number is the last record sent
-	final  uint64  // final line in the last Line frame sent
+	next   int               // index of the next entry
+	shares []topicwire.Share // Number is the last record sent
+	final  uint64            // final line in the last Line frame sent
 }
 
 // marker is a latency marker to send once the cursor in the first journal has reached an index.
@@ -186,13 +187,13 @@ func (h *NettyServerHandler) readLoop(r io.Reader) error {
 				h.server.checkpointWanted()
 			}
 		case frame.Acknowledge:
-			var all []shares
+			var all []topicwire.Shares
 			if err := json.Unmarshal(payload, &all); err != nil {
 				return fmt.Errorf("read acknowledgement: %w", err)
 			}
 			h.server.acknowledge(h, all)
 		case frame.Hold:
-			var held holding
+			var held topicwire.Holding
 			if err := json.Unmarshal(payload, &held); err != nil {
 				return fmt.Errorf("read what the subscriber holds: %w", err)
 			}
@@ -337,7 +338,7 @@ func (h *NettyServerHandler) gather(most int) (more bool) {
 			if h.hello.Delivery == ExactlyOnceCommitted && e.last() > j.final {
 				break // the task pushes again when the final line advances
 			}
-			if e.flags&inSnapshot != 0 && !h.hello.Snapshot {
+			if e.flags&topicwire.InSnapshot != 0 && !h.hello.Snapshot {
 				continue // the client did not ask for a snapshot
 			}
 			if more = size >= most; more {

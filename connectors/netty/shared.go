@@ -59,7 +59,7 @@ func (in *inbox) warnWhileWaiting(ctx context.Context, registry RegisterServerHa
 		case <-tick.C:
 		}
 		in.mu.Lock()
-		waiting := in.waiting()
+		waiting := in.publishers.Awaited()
 		in.mu.Unlock()
 		if waited += heartbeatInterval; !waiting {
 			waited = 0

@@ -14,6 +14,7 @@ import (
 	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/transport/frame"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // Sink publishes a stream under a topic, which other jobs read with Source:
@@ -173,8 +174,8 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 	s.begin()
 	// an empty snapshot suffices for subscribers that read from the start
 	if _, restored := ctx.RestoredCheckpoint(); s.requestSnapshot != nil && !restored {
-		s.markSnapshot(snapshotBegins)
-		s.markSnapshot(snapshotEnds)
+		s.markSnapshot(topicwire.SnapshotBegins)
+		s.markSnapshot(topicwire.SnapshotEnds)
 	}
 	return nil
 }

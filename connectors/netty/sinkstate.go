@@ -13,6 +13,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/codec"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // serverSnapshot is the state of a NettyServer at a checkpoint barrier.
@@ -155,7 +156,7 @@ func (s *NettySink[T]) restore(schema *codec.Schema, memory int64) (r restored, 
 	if seals {
 		era = checkpoint
 	}
-	own := newJournal(streamID{era, ctx.SubtaskIndex()})
+	own := newJournal(topicwire.StreamID{Era: era, Subtask: ctx.SubtaskIndex()})
 	if before == 0 || seals {
 		r.journals = append(r.journals, own)
 	}
@@ -189,7 +190,7 @@ func (s *NettySink[T]) restore(schema *codec.Schema, memory int64) (r restored, 
 		}
 		for _, x := range state.Subscribers {
 			// Keep only the subscriber's positions in the streams that this subtask takes over.
-			x.Positions = slices.DeleteFunc(x.Positions, func(p shares) bool {
+			x.Positions = slices.DeleteFunc(x.Positions, func(p topicwire.Shares) bool {
 				return !slices.ContainsFunc(old, func(j *journal) bool { return j.id == p.ID })
 			})
 			if known[x.Name] == nil {
@@ -203,7 +204,7 @@ func (s *NettySink[T]) restore(schema *codec.Schema, memory int64) (r restored, 
 	if len(r.journals) == 0 { // the checkpoint has no state for this subtask
 		r.journals = append(r.journals, own)
 	}
-	slices.SortFunc(r.journals[1:], func(a, b *journal) int { return b.id.compare(a.id) })
+	slices.SortFunc(r.journals[1:], func(a, b *journal) int { return b.id.Compare(a.id) })
 	r.journals = forgetEnded(r.journals, max(maxEnded/ctx.Parallelism(), 10))
 	for _, j := range r.journals {
 		j.complete(ctx.FinalCheckpoint())

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/codec"
+	"github.com/flink-go/flink-go/internal/control/subscription"
 )
 
 // Source reads what another job writes to the Sink of a topic:
@@ -38,50 +38,18 @@ type NettySource[T any] struct {
 	clients  sync.WaitGroup
 	stop     context.CancelFunc
 
-	items []inbound // items taken from the inbox
-	next  int
-
-	// State of the frame being read.
-	payload []byte
-	rest    []byte
-	codec   codec.Reader[T]
-	times   bool
-	left    uint32 // records remaining
-	share   *share
-
-	finalPositions       []shares // restored final positions, which no publisher failover can invalidate
-	final                *taken   // latest checkpoint known to be final; nil if unknown
-	streams              map[streamID]*reading
-	handlers             map[*NettyClientHandler]bool // connections whose welcome was processed; some may have closed
-	publisherParallelism int                          // 0 until known
-	groups               int                          // the topic's number of groups; 0 until known
-	gone                 map[streamID]bool            // streams whose publisher subtasks have finished
-	allKnown             bool                         // every publisher subtask has connected or finished, so streams is complete
-	unverified           bool                         // the publisher may have lost its state; nothing is read until allKnown
-	deferred             []inbound                    // frames that wait for older streams to end
-	deferredEra          int64                        // oldest era among the deferred frames
-	openEra              int64                        // all streams before this era have ended
-	mark                 int64                        // last emitted watermark
-	idle                 bool
-
-	table   bool // the last welcome said that the topic is a table
-	loading loading
+	reader *subscription.Reader
+	frameCursor[T]
 	batches BatchDecoder[T] // nil if records are emitted one by one
 
-	requested time.Time // time of the last checkpoint request; reset when a checkpoint starts
-	askAgain  time.Time // when to repeat the request for a checkpoint at the end of input
-
 	pending         int64     // the checkpoint that Position is called for
-	ended           bool      // all streams have ended
-	endFinal        bool      // restored value of inbox.endFinal
+	requested       time.Time // time of the last checkpoint request; reset when a checkpoint starts
+	askAgain        time.Time // when to repeat the request for a checkpoint at the end of input
 	goodbyeDeadline time.Time // deadline for the goodbyes; zero until they start
 }
 
 func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*NettySource[T], error) {
-	s := &NettySource[T]{
-		ctx: ctx, topic: topic, delivery: o.delivery, streams: map[streamID]*reading{}, handlers: map[*NettyClientHandler]bool{},
-		mark: stream.NoTimestamp,
-	}
+	s := &NettySource[T]{ctx: ctx, topic: topic, delivery: o.delivery}
 	if s.delivery == "" {
 		s.delivery = AtMostOnce
 		if ctx.Checkpointing() {
@@ -95,13 +63,19 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 	if name == "" {
 		name = ctx.JobName() + "/" + ctx.OperatorName()
 	}
-	before, err := s.restore()
-	if err != nil {
-		return nil, err
-	}
 	conf, err := readSettings(ctx)
 	if err != nil {
 		return nil, stream.Permanent(err)
+	}
+	template := hello{
+		Topic: topic, Name: name, Job: ctx.JobID(), JobName: ctx.JobName(), Subtask: ctx.SubtaskIndex(),
+		Parallelism: ctx.Parallelism(), Attempt: ctx.AttemptOrder(), Operator: ctx.OperatorID(), Delivery: s.delivery,
+		Start: o.start, OnMissing: cmp.Or(o.missing, conf.missing), OnSlow: o.onSlow,
+		Restored: len(ctx.RestoredPositions()) > 0,
+	}
+	receiver, err := s.restore(template.protocol())
+	if err != nil {
+		return nil, err
 	}
 	registry := o.register(ctx)
 	s.handler = ReadOnly(registry)
@@ -112,18 +86,15 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 		return nil, fmt.Errorf("connect to the registry of topics: %w", classify(err))
 	}
 	s.in = &inbox{
-		hello: hello{Topic: topic, Name: name, Job: ctx.JobID(), JobName: ctx.JobName(), Subtask: ctx.SubtaskIndex(), Parallelism: ctx.Parallelism(),
-			Attempt: ctx.AttemptOrder(), Operator: ctx.OperatorID(), Delivery: s.delivery, Start: o.start, OnMissing: cmp.Or(o.missing, conf.missing), OnSlow: o.onSlow,
-			Restored: len(ctx.RestoredPositions()) > 0},
-		wakeTask: func() { ctx.Run(func() {}) }, log: ctx.Log(), dial: conf.dial, received: map[streamID]*received{}, taken: before, settle: ctx.Settle,
-		admitted: make(chan struct{}),
+		hello: template, receiver: receiver, wakeTask: func() { ctx.Run(func() {}) }, settle: ctx.Settle,
+		log: ctx.Log(), dial: conf.dial, admitted: make(chan struct{}),
 	}
 	// a committed subscriber learns of a checkpoint only after it has completed
 	if s.delivery.retains() && s.delivery != ExactlyOnceCommitted && ctx.SubtaskIndex() == 0 {
 		s.in.onBarrier = ctx.UpstreamCheckpoint
 	}
 	if _, leased := registry.(LeaseRenewer); leased && s.delivery.retains() {
-		s.in.grace = 2 * conf.lease / renewalsPerLease
+		s.in.publishers.Grace = 2 * conf.lease / renewalsPerLease
 	}
 	s.in.review = func() {
 		ctx.Run(func() {
@@ -136,16 +107,11 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 	if !codec.Aliases[T]() {
 		s.in.spare = newSpares()
 	}
-	s.in.endFinal, s.unverified = s.endFinal, s.delivery.exactly() && len(s.streams) > 0
-	s.in.loaded.Store(s.loading.Done)
-	s.in.resume(ctx.FinalCheckpoint())
-	if s.in.isEndFinal() || len(s.streams) > 0 {
+	s.in.loaded.Store(s.reader.Loaded())
+	if receiver.EndFinal || len(receiver.Streams) > 0 {
 		s.in.admitAll() // no need to claim the name first: the source already had it, or only says goodbye
 	}
-	for id, r := range s.streams {
-		s.in.received[id] = &received{shares: slices.Clone(r.Shares)}
-	}
-	s.restoreFinal()
+	s.in.carryOut() // A restored checkpoint may have settled.
 	s.metrics()
 	s.in.clientStarted() // the watch counts as a client until its first result
 	s.running.Go(func() { s.watch(run) })

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/codec"
-	"github.com/flink-go/flink-go/internal/transport/frame"
+	"github.com/flink-go/flink-go/internal/control/subscription"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // This file tracks the publisher's subtasks as they register, move, roll back and end.
@@ -21,7 +21,7 @@ func (s *NettySource[T]) watch(ctx context.Context) {
 	clients := map[int]*NettyClient{}
 	at := map[int]RegisterRecord{}
 	stops := map[int]context.CancelFunc{}
-	gone := map[streamID]StreamEnd{}
+	gone := map[topicwire.StreamID]subscription.End{}
 	defer func() {
 		for _, stop := range stops {
 			stop()
@@ -35,14 +35,14 @@ func (s *NettySource[T]) watch(ctx context.Context) {
 		if !ok {
 			return // the topic may reappear, so the clients keep retrying
 		}
-		ended := map[streamID]StreamEnd{}
+		ended := map[topicwire.StreamID]subscription.End{}
 		for _, r := range p.Subtasks {
 			if r.End != nil {
-				ended[streamID{p.Era, r.Subtask}] = *r.End
+				ended[topicwire.StreamID{Era: p.Era, Subtask: r.Subtask}] = subscription.End(*r.End)
 			}
 		}
 		for i, stop := range stops {
-			if _, over := ended[streamID{p.Era, i}]; over || i >= p.Parallelism { // the publisher may have fewer subtasks now
+			if _, over := ended[topicwire.StreamID{Era: p.Era, Subtask: i}]; over || i >= p.Parallelism { // the publisher may have fewer subtasks now
 				stop()
 				delete(stops, i)
 				delete(clients, i)
@@ -90,149 +90,81 @@ func (s *NettySource[T]) watch(ctx context.Context) {
 	}
 }
 
-// served returns the publisher's current streams. all is false while an unconnected subtask may serve further ones.
-func (s *NettySource[T]) served(now *welcome) (ids map[streamID]bool, all bool) {
-	hosts := 0
-	ids = map[streamID]bool{}
-	for id := range s.gone {
-		if id.Era == now.Streams[0].ID.Era {
-			hosts++
-			ids[id] = true
-		}
-	}
-	for h := range s.handlers {
-		if h.welcome.Parallelism != now.Parallelism || h.welcome.Streams[0].ID.Era != now.Streams[0].ID.Era || s.gone[h.welcome.Streams[0].ID] {
-			continue // the connection predates a rescale, or its subtask has ended
-		}
-		hosts++
-		for i := range h.welcome.Streams {
-			ids[h.welcome.Streams[i].ID] = true
-		}
-	}
-	return ids, hosts >= now.Parallelism
-}
-
-// requeueDeferred moves the deferred frames to the front of the queue.
-func (s *NettySource[T]) requeueDeferred() {
-	if len(s.deferred) > 0 {
-		s.items, s.next = append(s.deferred, s.items[s.next:]...), 0
-		s.deferred = nil
-	}
-}
-
-// connected handles the welcome of a new connection and checks the read positions against it.
-func (s *NettySource[T]) connected(i *inbound) error {
-	w := i.welcome
-	i.from.codecs = make([]any, len(w.Streams))
-	s.publisherParallelism, s.groups, s.table = w.Parallelism, w.Groups, w.Table
-	for h := range s.handlers {
-		switch {
-		case h.welcome.job != w.job:
-			delete(s.handlers, h)
-			s.unverified = s.delivery.exactly()
-		case h.welcome.Streams[0].ID.Subtask == w.Streams[0].ID.Subtask:
-			delete(s.handlers, h) // the new connection replaces this one
-		}
-	}
-	s.handlers[i.from] = true
-	var f findings
-	for k := range w.Streams {
-		st := &w.Streams[k]
-		r := s.streams[st.ID]
-		if r == nil {
-			if st.over() {
-				continue // the stream ended before this source subscribed
-			}
-			r = &reading{ID: st.ID, Mark: stream.NoTimestamp}
-			s.streams[st.ID] = r
-		}
-		if !st.Sealed || minNumber(st.Shares) < st.Last { // a decoder is needed only if records remain
-			c, err := s.decoderFor(cmp.Or(string(st.Schema), string(w.Schema)), st.Schema != nil)
-			if err != nil {
-				return err
-			}
-			i.from.codecs[k] = c
-		}
-		s.compare(&f, r, st.Generations)
-		r.Sealed, r.Last, r.epoch, r.since = st.Sealed, st.Last, 0, 0
-		s.ended = s.ended && r.over()
-		s.deferred = slices.DeleteFunc(s.deferred, func(waits inbound) bool { return waits.invalidatedBy(st) })
-		// The connection continues after frames that may still be deferred, so its start position is deferred too.
-		s.deferred = append(s.deferred, inbound{from: i.from, head: frame.Header{Gate: uint32(k)}})
-	}
-	if err := s.checkUnbroken(w, f.invalid); err != nil {
+// review processes new connections ahead of queued records. A backpressured source reads nothing, but must still
+// acknowledge and roll back, because the backpressure may depend on that. It runs on the task's goroutine.
+func (s *NettySource[T]) review() error {
+	arrived, err := s.in.take(nil)
+	if err != nil {
 		return err
 	}
-	return s.conclude(w, &f)
-}
-
-// removeEnded drops the connections to finished publisher subtasks and validates the remaining streams.
-func (s *NettySource[T]) removeEnded(gone map[streamID]bool) error {
-	s.gone = gone
-	var now *welcome
-	for h := range s.handlers {
-		switch id := h.welcome.Streams[0].ID; {
-		case gone[id]:
-			delete(s.handlers, h)
-		case now == nil || now.Streams[0].ID.Era < id.Era:
-			now = h.welcome
-		}
-	}
-	if now == nil {
-		return nil
-	}
-	return s.conclude(now, &findings{})
-}
-
-// findings describes how a publisher's rollback affects the records that the source has read.
-type findings struct {
-	invalid   bool
-	restarted []streamID // streams in which even a final position is invalid
-}
-
-// compare checks the read position of a stream against its generations, and records the result in f.
-func (s *NettySource[T]) compare(f *findings, r *reading, with []generation) {
-	invalid := !r.Unread && !allValid(with, r.Shares)
-	f.invalid = f.invalid || invalid
-	finalInvalid := slices.ContainsFunc(s.finalPositions, func(at shares) bool { return at.ID == r.ID && !allValid(with, at.Shares) })
-	if s.delivery == ExactlyOnce && finalInvalid || s.delivery == ExactlyOnceCommitted && invalid {
-		f.restarted = append(f.restarted, r.ID)
-	}
-}
-
-// conclude removes streams that the publisher no longer has, once all are known. If invalid records were read, it then
-// rolls back, fails or reports a gap.
-func (s *NettySource[T]) conclude(w *welcome, f *findings) error {
-	served, all := s.served(w)
-	s.allKnown, s.openEra = all, 0
-	if all {
-		s.unverified = false
-		maps.DeleteFunc(s.streams, func(id streamID, r *reading) bool {
-			if served[id] {
-				return false
-			}
-			over := s.over(r) && id.Era < w.Streams[0].ID.Era
-			if !over { // the publisher has rolled back to before a rescale
-				s.compare(f, r, invalidateAll)
-			}
-			s.in.streamRemoved(id, over)
-			return true
-		})
-	}
-	switch {
-	// a publisher rescaled after its end only repeats the end of input
-	case !s.delivery.exactly() || !f.invalid || s.in.isEndFinal():
-	case len(f.restarted) == 0:
-		if err := s.rollBack(); err != nil {
+	s.reader.Queue(arrived)
+	for change := s.reader.NextChange(); change != nil; change = s.reader.NextChange() {
+		if err := s.applyChange(change); err != nil {
 			return err
 		}
-	case s.in.hello.OnMissing == FailOnMissing:
-		return errRestarted(s.topic)
-	default:
-		s.ctx.ReportMissing(0, fmt.Errorf("topic %q: the publisher restarted without its state", s.topic))
-		s.forgetFinal(f.restarted)
 	}
-	s.requeueDeferred()
+	return nil
+}
+
+// applyChange handles a new connection or the end of publisher subtasks.
+func (s *NettySource[T]) applyChange(change *subscription.Item) error {
+	s.in.reportLosses(s.ctx)
+	if change.Kind == subscription.Connected {
+		if err := s.chooseDecoders(change.From); err != nil {
+			return err
+		}
+	}
+	s.in.lock()
+	outcome := s.reader.Apply(s.in.receiver, change)
+	s.in.unlock()
+	switch outcome.Verdict {
+	case subscription.Continue:
+	case subscription.RollBack:
+		s.ctx.Log().Warn("the publisher rolled back past records that this job has read",
+			"topic", s.topic, "rollBackTo", outcome.Checkpoint)
+		s.ctx.GoBack(outcome.Checkpoint)
+	case subscription.NoValidCheckpoint:
+		return permanent("the job was started from a snapshot with records that the publisher of topic %q has "+
+			"rolled back: start it from an earlier checkpoint or savepoint, or from none", s.topic)
+	case subscription.FinalRecordsLost:
+		if s.in.hello.OnMissing == FailOnMissing {
+			return errRestarted(s.topic)
+		}
+		s.ctx.ReportMissing(0, fmt.Errorf("topic %q: the publisher restarted without its state", s.topic))
+	case subscription.TableChangesLost:
+		return s.tableChangesLost()
+	}
+	return nil
+}
+
+// tableChangesLost fails an at-most-once source that has lost changes of a table, unless its decoder tolerates that.
+func (s *NettySource[T]) tableChangesLost() error {
+	if d, tolerates := s.batches.(interface{ Lost() }); tolerates {
+		d.Lost()
+		return nil
+	}
+	const text = "topic %q: changes of the table were lost, because its publisher restarted or this job was too " +
+		"slow: start again without state, or read %s"
+	if s.ctx.Checkpointing() {
+		return permanent(text, s.topic, ExactlyOnce)
+	}
+	return fmt.Errorf(text, s.topic, ExactlyOnce) // a restart takes a new snapshot
+}
+
+// chooseDecoders gives a new connection a decoder for each stream that still has records.
+func (s *NettySource[T]) chooseDecoders(c *subscription.Conn) (err error) {
+	h := handlerOf(c)
+	h.codecs = make([]any, len(c.Streams))
+	for gate := range c.Streams {
+		st := &c.Streams[gate]
+		if st.Sealed && topicwire.MinNumber(st.Shares) >= st.Last {
+			continue
+		}
+		h.codecs[gate], err = s.decoderFor(cmp.Or(string(st.Schema), string(c.Schema)), st.Schema != nil)
+		if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

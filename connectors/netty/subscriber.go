@@ -8,17 +8,18 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // subscriber is the server's view of one source of another job, covering all its subtasks.
 type subscriber struct {
-	Name        string     `json:"name"`
-	Job         core.JobID `json:"job"`
-	JobName     string     `json:"jobName"`
-	Delivery    Delivery   `json:"delivery"`
-	OnSlow      Slow       `json:"onSlow,omitempty"` // empty means the sink's policy
-	Parallelism int        `json:"parallelism"`
-	Positions   []shares   `json:"positions"` // acknowledged positions of all groups
+	Name        string             `json:"name"`
+	Job         core.JobID         `json:"job"`
+	JobName     string             `json:"jobName"`
+	Delivery    Delivery           `json:"delivery"`
+	OnSlow      Slow               `json:"onSlow,omitempty"` // empty means the sink's policy
+	Parallelism int                `json:"parallelism"`
+	Positions   []topicwire.Shares `json:"positions"` // acknowledged positions of all groups
 	// Done holds the subtasks that have said goodbye. A goodbye is confirmed only once it is checkpointed, because a
 	// publisher restored from an earlier checkpoint would wait for that subtask.
 	Done map[int]bool `json:"done,omitempty"`
@@ -36,8 +37,8 @@ type subscriber struct {
 
 // held is a complete checkpoint of a subscriber, which becomes final together with a later one of the publisher.
 type held struct {
-	holding  // merged over the subtasks that have reported
-	reported map[int]bool
+	topicwire.Holding // merged over the subtasks that have reported
+	reported          map[int]bool
 }
 
 // over reports whether all subtasks have said goodbye.
@@ -50,35 +51,35 @@ type departure struct {
 }
 
 // subscribe validates a client's hello and adds its handler to the server. It returns the welcome or a refusal.
-func (s *NettyServer) subscribe(h *NettyServerHandler) (welcome, error) {
+func (s *NettyServer) subscribe(h *NettyServerHandler) (topicwire.Welcome, error) {
 	in := &h.hello
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	refuse := func(why refusal, text string, args ...any) (welcome, error) {
+	refuse := func(why topicwire.Refusal, text string, args ...any) (topicwire.Welcome, error) {
 		err := fmt.Errorf(text, args...)
-		return welcome{Refused: why, Reason: err.Error()}, err
+		return topicwire.Welcome{Refused: why, Reason: err.Error()}, err
 	}
 	switch {
 	case in.Topic != s.cfg.topic:
-		return refuse(refusedOld, "here is topic %q, not %q", s.cfg.topic, in.Topic)
+		return refuse(topicwire.RefusedOld, "here is topic %q, not %q", s.cfg.topic, in.Topic)
 	case in.Publisher != s.cfg.job || in.PublisherSubtask != s.cfg.subtask:
-		return refuse(refusedOld, "here is subtask %d of topic %q of job %s, not subtask %d of job %s", s.cfg.subtask, s.cfg.topic, s.cfg.job, in.PublisherSubtask, in.Publisher)
+		return refuse(topicwire.RefusedOld, "here is subtask %d of topic %q of job %s, not subtask %d of job %s", s.cfg.subtask, s.cfg.topic, s.cfg.job, in.PublisherSubtask, in.Publisher)
 	case in.Subtask < 0 || in.Subtask >= in.Parallelism || in.Parallelism > s.cfg.groups:
-		return refuse(refusedInvalid, "subtask %d of %d cannot read topic %q, whose records have %d groups: run the source with a parallelism of at most that",
+		return refuse(topicwire.RefusedInvalid, "subtask %d of %d cannot read topic %q, whose records have %d groups: run the source with a parallelism of at most that",
 			in.Subtask, in.Parallelism, in.Topic, s.cfg.groups)
 	case in.Delivery.retains() && !s.cfg.delivery.retains():
-		return refuse(refusedInvalid, "topic %q is published %s, which is less than %s: let the publisher's sink deliver that, and its job take checkpoints", in.Topic, s.cfg.delivery, in.Delivery)
+		return refuse(topicwire.RefusedInvalid, "topic %q is published %s, which is less than %s: let the publisher's sink deliver that, and its job take checkpoints", in.Topic, s.cfg.delivery, in.Delivery)
 	}
 	for _, st := range in.Streams {
 		ours := slices.ContainsFunc(s.journals, func(j *journal) bool { return j.id == st.ID })
-		if ours && slices.ContainsFunc(st.Shares, func(sh share) bool { return sh.Generation > s.cfg.generation }) {
-			return refuse(refusedOld, "this is an attempt of the publisher that a newer one has replaced")
+		if ours && slices.ContainsFunc(st.Shares, func(sh topicwire.Share) bool { return sh.Generation > s.cfg.generation }) {
+			return refuse(topicwire.RefusedOld, "this is an attempt of the publisher that a newer one has replaced")
 		}
 	}
 	x := s.subscribers[in.Name]
 	if x != nil && x.Job != in.Job {
 		if len(x.connected) > 0 {
-			return refuse(refusedTaken, "job %q (%s) subscribes to topic %q under the name %q already: a name is used by one job at a time", x.JobName, x.Job, in.Topic, in.Name)
+			return refuse(topicwire.RefusedTaken, "job %q (%s) subscribes to topic %q under the name %q already: a name is used by one job at a time", x.JobName, x.Job, in.Topic, in.Name)
 		}
 		if !in.Restored || x.over() { // the new job does not inherit the old one's positions
 			s.forget(x)
@@ -88,7 +89,7 @@ func (s *NettyServer) subscribe(h *NettyServerHandler) (welcome, error) {
 	if x != nil {
 		for _, o := range x.connected {
 			if o.hello.Operator != in.Operator {
-				return refuse(refusedTaken, "two sources of job %q subscribe to topic %q under the name %q: name one of them by netty.As", in.JobName, in.Topic, in.Name)
+				return refuse(topicwire.RefusedTaken, "two sources of job %q subscribe to topic %q under the name %q: name one of them by netty.As", in.JobName, in.Topic, in.Name)
 			}
 		}
 		if x.Parallelism != in.Parallelism {
@@ -101,22 +102,25 @@ func (s *NettyServer) subscribe(h *NettyServerHandler) (welcome, error) {
 	}
 	if old := x.connected[in.Subtask]; old != nil {
 		if old.hello.Attempt > in.Attempt {
-			return refuse(refusedOld, "a newer attempt of subtask %d of %q is connected", in.Subtask, in.Name)
+			return refuse(topicwire.RefusedOld, "a newer attempt of subtask %d of %q is connected", in.Subtask, in.Name)
 		}
 		old.close()
 	}
-	out := welcome{Generation: s.cfg.generation, Parallelism: s.cfg.parallelism, Groups: s.cfg.groups, Delivery: s.cfg.delivery, Schema: s.cfg.schema, Holds: true}
+	out := topicwire.Welcome{
+		Generation: s.cfg.generation, Parallelism: s.cfg.parallelism, Groups: s.cfg.groups,
+		Delivery: string(s.cfg.delivery), Schema: s.cfg.schema, Holds: true,
+	}
 	out.Table = s.cfg.requestSnapshot != nil
 	own := core.KeyGroupsOf(in.Subtask, s.cfg.groups, in.Parallelism)
 	for _, j := range s.journals {
 		at, missing, err := s.position(x, in, j, fresh, own)
 		if err != nil {
-			return refuse(refusedGone, "%v", err)
+			return refuse(topicwire.RefusedGone, "%v", err)
 		}
-		out.Streams = append(out.Streams, streamWelcome{
+		out.Streams = append(out.Streams, topicwire.StreamWelcome{
 			ID: j.id, Generations: slices.Clone(j.generations), Final: j.final, Sealed: j.sealed, Schema: j.schema, Last: j.last(), Shares: slices.Clone(at), Missing: missing,
 		})
-		h.cursors = append(h.cursors, cursor{next: j.find(minNumber(at)), shares: at})
+		h.cursors = append(h.cursors, cursor{next: j.find(topicwire.MinNumber(at)), shares: at})
 	}
 	if fresh || x.Job != in.Job {
 		if !fresh {
@@ -159,21 +163,21 @@ func (s *NettyServer) startIfSubscribed() {
 }
 
 // position returns where a subscriber subtask resumes in a journal, and any gap that it skips. The lock is held.
-func (s *NettyServer) position(x *subscriber, in *hello, j *journal, fresh bool, own core.KeyGroupRange) (at []share, missing *gap, err error) {
+func (s *NettyServer) position(x *subscriber, in *hello, j *journal, fresh bool, own core.KeyGroupRange) (at []topicwire.Share, missing *topicwire.Gap, err error) {
 	if in.Over {
-		return []share{{From: own.From, To: own.To, Generation: s.cfg.generation, Number: j.last()}}, nil, nil
+		return []topicwire.Share{{From: own.From, To: own.To, Generation: s.cfg.generation, Number: j.last()}}, nil, nil
 	}
 	whole := core.KeyGroupRange{From: 0, To: s.cfg.groups}
-	acked := slices.IndexFunc(x.Positions, func(p shares) bool { return p.ID == j.id })
+	acked := slices.IndexFunc(x.Positions, func(p topicwire.Shares) bool { return p.ID == j.id })
 	if acked < 0 {
 		begin, err := s.start(in, j, fresh)
 		if err != nil {
 			return nil, nil, err
 		}
-		x.Positions = append(x.Positions, shares{j.id, []share{{From: 0, To: s.cfg.groups, Generation: s.cfg.generation, Number: begin}}})
+		x.Positions = append(x.Positions, topicwire.Shares{ID: j.id, Shares: []topicwire.Share{{From: 0, To: s.cfg.groups, Generation: s.cfg.generation, Number: begin}}})
 		acked = len(x.Positions) - 1
 	}
-	at = cut(x.Positions[acked].Shares, own)
+	at = topicwire.Cut(x.Positions[acked].Shares, own)
 	for i := range at {
 		at[i].Number = min(at[i].Number, j.latest()) // a subtask that is new to the stream must still get its End frame
 	}
@@ -181,18 +185,18 @@ func (s *NettyServer) position(x *subscriber, in *hello, j *journal, fresh bool,
 		if st.ID != j.id {
 			continue
 		}
-		known := cut(st.Shares, whole)
-		if in.Delivery != AtMostOnce && slices.ContainsFunc(known, func(sh share) bool { return sh.Generation < j.forgotten }) {
+		known := topicwire.Cut(st.Shares, whole)
+		if in.Delivery != AtMostOnce && slices.ContainsFunc(known, func(sh topicwire.Share) bool { return sh.Generation < j.forgotten }) {
 			return nil, nil, fmt.Errorf("subtask %d of topic %q has failed more than %d times since the subscriber last read from it, so it is unknown whether those records were rolled back: restart this job without state",
 				j.id.Subtask, s.cfg.topic, maxGenerations)
 		}
 		// A rescaled client may lack positions for groups whose old subtask was disconnected or had ended.
-		at = cut(append(without(at, known), known...), whole)
+		at = topicwire.Cut(append(topicwire.Without(at, known), known...), whole)
 	}
 	for i := range at {
 		p := &at[i]
 		read := p.Number
-		p.Number = validUpTo(j.generations, p) // the client detects the rollback itself and restores if necessary
+		p.Number = topicwire.ValidUpTo(j.generations, p) // the client detects the rollback itself and restores if necessary
 		if p.Number >= j.gone {
 			continue
 		}
@@ -205,7 +209,7 @@ func (s *NettyServer) position(x *subscriber, in *hello, j *journal, fresh bool,
 			return nil, nil, errNotRetained(fmt.Sprintf("records %d to %d", p.Number+1, j.gone), j.id.Subtask, s.cfg.topic)
 		}
 		if missing == nil {
-			missing = &gap{p.Number + 1, to}
+			missing = &topicwire.Gap{First: p.Number + 1, Last: to}
 		}
 		missing.First = min(missing.First, p.Number+1)
 		p.Number, p.Generation = to, s.cfg.generation
@@ -228,10 +232,10 @@ func (s *NettyServer) skip(in *hello, j *journal) (to uint64, ok bool) {
 func (s *NettyServer) start(in *hello, j *journal, fresh bool) (uint64, error) {
 	switch {
 	// only groups for which the client has no position start here
-	case !fresh, slices.ContainsFunc(in.Streams, func(st shares) bool { return st.ID == j.id }):
+	case !fresh, slices.ContainsFunc(in.Streams, func(st topicwire.Shares) bool { return st.ID == j.id }):
 		return j.gone, nil
 	// the stream began after the subscriber joined, so it needs all records
-	case in.Met < j.id.Era && slices.ContainsFunc(in.Streams, func(st shares) bool { return st.ID.Era < j.id.Era }):
+	case in.Met < j.id.Era && slices.ContainsFunc(in.Streams, func(st topicwire.Shares) bool { return st.ID.Era < j.id.Era }):
 		return 0, nil
 	case in.Start.Earliest:
 		return s.earliest(j), nil
@@ -295,26 +299,26 @@ func (s *NettyServer) dismiss(name string) (known, connected bool) {
 }
 
 // acknowledge advances a subscriber's acknowledged positions and drops the records that are no longer needed.
-func (s *NettyServer) acknowledge(h *NettyServerHandler, all []shares) {
+func (s *NettyServer) acknowledge(h *NettyServerHandler, all []topicwire.Shares) {
 	s.mu.Lock()
 	defer s.unlock()
 	for _, a := range all {
-		i := slices.IndexFunc(h.sub.Positions, func(p shares) bool { return p.ID == a.ID })
+		i := slices.IndexFunc(h.sub.Positions, func(p topicwire.Shares) bool { return p.ID == a.ID })
 		k := slices.IndexFunc(s.journals, func(j *journal) bool { return j.id == a.ID })
 		if i < 0 || k < 0 {
 			continue
 		}
 		for _, sh := range a.Shares {
 			// an at-least-once client has yet to read the records that replaced rolled-back ones
-			sh.Number = validUpTo(s.journals[k].generations, &sh)
-			h.sub.Positions[i].Shares = advance(h.sub.Positions[i].Shares, sh)
+			sh.Number = topicwire.ValidUpTo(s.journals[k].generations, &sh)
+			h.sub.Positions[i].Shares = topicwire.Advance(h.sub.Positions[i].Shares, sh)
 		}
 	}
 	s.trim()
 }
 
 // recordHold records the positions in a subscriber subtask's complete checkpoint.
-func (s *NettyServer) recordHold(h *NettyServerHandler, in *holding) {
+func (s *NettyServer) recordHold(h *NettyServerHandler, in *topicwire.Holding) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x := h.sub
@@ -322,13 +326,13 @@ func (s *NettyServer) recordHold(h *NettyServerHandler, in *holding) {
 		return
 	}
 	for _, st := range in.Streams {
-		if k := slices.IndexFunc(s.journals, func(j *journal) bool { return j.id == st.ID }); k >= 0 && !allValid(s.journals[k].generations, st.Shares) {
+		if k := slices.IndexFunc(s.journals, func(j *journal) bool { return j.id == st.ID }); k >= 0 && !topicwire.AllValid(s.journals[k].generations, st.Shares) {
 			return // the client has not yet learned that these records were rolled back
 		}
 	}
 	t := &x.collecting
 	if in.Checkpoint > t.Checkpoint {
-		*t = held{holding{in.Checkpoint, in.From, in.To, nil}, map[int]bool{}}
+		*t = held{topicwire.Holding{Checkpoint: in.Checkpoint, From: in.From, To: in.To, Streams: nil}, map[int]bool{}}
 	}
 	t.reported[h.hello.Subtask] = true
 	t.From, t.To, t.Streams = min(t.From, in.From), max(t.To, in.To), append(t.Streams, in.Streams...)
@@ -349,7 +353,7 @@ func (s *NettyServer) stored(x *subscriber, checkpoint, unbroken int64) *subscri
 		p.Shares = slices.Clone(p.Shares)
 		for _, st := range x.held.Streams {
 			for k := 0; counts && st.ID == p.ID && k < len(st.Shares); k++ {
-				p.Shares = advance(p.Shares, st.Shares[k])
+				p.Shares = topicwire.Advance(p.Shares, st.Shares[k])
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 // Package transport maps the wire protocols and socket code below the runtime and the connectors.
 //
 //	frame     framing of the data plane and of pipelines
+//	topicwire positions in a topic, and the answer to a subscriber
 //	tablewire reads of the rows of a keyed topic
 //	dataport  shares a TaskManager's fixed port among its jobs
 //	rawio     system calls that bypass the scheduler
