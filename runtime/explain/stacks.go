@@ -104,7 +104,8 @@ func classify(s *Sample) (activity, function) {
 		return inactive, function{}
 	case has("runtime.gcAssistAlloc", "runtime.gcStart"):
 		return gcAssist, f
-	case has("runtime/task.(*Task).capturing", "runtime/task.(*Task).snapshot", "/graph/snapshot.", "/runtime/checkpoint/"):
+	case has("runtime/task.(*snapshots).", "runtime/task.(*Task).snapshot", "/graph/snapshot.", "/runtime/checkpoint/"),
+		has("runtime/task.(*Task).capturing"): // in the workers of earlier releases
 		return snapshotting, f
 	case has("sync.(*Mutex).Lock", "sync.(*RWMutex).", "sync.(*Mutex).lockSlow"):
 		return lockWait, f

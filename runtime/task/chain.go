@@ -11,6 +11,25 @@ import (
 	"github.com/flink-go/flink-go/runtime/network"
 )
 
+// operatorChain holds a task's operators, and what connects them to the network and the state store.
+type operatorChain struct {
+	nodes    []*node
+	active   int32          // index of the node whose user code runs or ran last, -1: none yet
+	disk     StateStore     // nil: keyed state is on the heap
+	edgesIn  []network.Edge // in the order of vertex.Inputs
+	inputs   []operator.Input
+	source   operator.Source
+	sinks    []sink // the outputs of the source
+	outputs  []operator.Output
+	ends     []sink // the operator-facing sides of the network writers
+	outlets  []*network.Outlet
+	blocking map[int]*network.BlockingOutlet // by output
+	probes   map[port]operator.Probe
+	idlers   []func()
+	// Each throttle reports whether an operator that writes to an external consumer cannot accept more records.
+	throttles []func() bool
+}
+
 type node struct {
 	stream   *graph.StreamNode
 	context  *operator.Context
@@ -124,7 +143,7 @@ func (t *Task) build() error {
 	if len(inputs) > 0 {
 		t.inputs = inputs
 	}
-	t.built.Store(&built{inputs: t.inputs, sent: t.meter.sent, flows: t.flowsOf(emitted)})
+	t.reporter.built.Store(&built{inputs: t.inputs, sent: t.meter.sent, flows: t.flowsOf(emitted)})
 	return nil
 }
 
@@ -140,7 +159,7 @@ func (t *Task) countOutput(i, k int, to any, consumers int, emitted [][]*operato
 	case k == 0 && n.Emission == operator.EmissionOne:
 	case k == 0 && n.Emission == operator.EmissionCounted:
 		emitted[i][k] = ctx.Emitted
-		t.counts = append(t.counts, ctx.Emitted)
+		t.meter.counts = append(t.meter.counts, ctx.Emitted)
 	case consumers == 0: // An output without consumers is not counted.
 		emitted[i][k] = new(operator.Counter)
 	default:
@@ -150,7 +169,7 @@ func (t *Task) countOutput(i, k int, to any, consumers int, emitted [][]*operato
 		}
 		c := new(operator.Counter)
 		emitted[i][k] = c
-		t.counts = append(t.counts, c)
+		t.meter.counts = append(t.meter.counts, c)
 		return n.Outputs[k].Counted(to, c)
 	}
 	return to
@@ -204,7 +223,7 @@ func (t *Task) flowsOf(emitted [][]*operator.Counter) []flow {
 // buildOutputs creates only the network writers, for a subtask that is restored as finished and has no operators.
 func (t *Task) buildOutputs() error {
 	_, err := t.addWriters()
-	t.built.Store(&built{sent: t.meter.sent})
+	t.reporter.built.Store(&built{sent: t.meter.sent})
 	return err
 }
 
@@ -232,7 +251,7 @@ func (t *Task) addWriters() ([]chain.Writer, error) {
 func (t *Task) operatorContext(i int) *operator.Context {
 	ctx := t.wiring().Context(i)
 	ctx.Attempt, ctx.Log, ctx.Task = t.cfg.Attempt, t.log.With("operator", ctx.Name), handle{t}
-	ctx.Index, ctx.Active, ctx.Restored, ctx.Passes = int32(i), &t.active, t.restored(i), t.ckpt.restoredEnded
+	ctx.Index, ctx.Active, ctx.Restored, ctx.Passes = int32(i), &t.active, t.restored(i), t.phase.restoredEnded
 	ctx.Checkpointing, ctx.Pipelines, ctx.Memory = t.cfg.Checkpointing.Periodic, t.cfg.Pipelines, t.cfg.Memory
 	if t.cfg.Job.Config.Staged() {
 		ctx.Parallelism, ctx.FinalCommit = t.parallelism(), new(operator.FinalCommit)

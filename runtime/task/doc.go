@@ -6,7 +6,10 @@
 // on its gate when it is idle, and when an output has no credit. Cancellation ends both waits at once. The methods of
 // Task may be called from any goroutine.
 //
-// Start with task.go (life cycle), loop.go (work between records) and chain.go. For checkpoints, align.go aligns
-// barriers, checkpoint.go takes snapshots, unaligned.go lets barriers overtake records, and restore.go restores an
-// attempt.
+// Start with task.go (life cycle), loop.go (work between records) and chain.go. The other subjects have their own types:
+//
+//   - Checkpoints: barriers decides when a snapshot is taken, with the aligner or by overtaking records, and snapshots
+//     writes and uploads it. checkpoint.go is the task's side of both, and restore.go restores an attempt.
+//   - Metrics: meter and registry count, and reporter reads them from other goroutines.
+//   - Processing time: timers.
 package task

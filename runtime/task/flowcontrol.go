@@ -91,7 +91,7 @@ func (t *Task) flowBlocked() bool {
 }
 
 // timersPaused reports whether processing-time timers must wait, since they can emit without any input.
-func (t *Task) timersPaused() bool { return !t.ckpt.yielding && (t.flow.full || t.paused()) }
+func (t *Task) timersPaused() bool { return !t.phase.yielding && (t.flow.full || t.paused()) }
 
 func (t *Task) bufferFull() bool {
 	return slices.ContainsFunc(t.flow.buffers, func(full func() bool) bool { return full() })
@@ -100,7 +100,7 @@ func (t *Task) bufferFull() bool {
 // reportBuffers returns whether a buffer is full, and notifies the JobMaster if that has changed.
 func (t *Task) reportBuffers() bool {
 	f := &t.flow
-	full := t.source == nil && !t.ckpt.inputEnded && t.bufferFull()
+	full := t.source == nil && !t.phase.inputEnded && t.bufferFull()
 	if full == f.full {
 		return full
 	}

@@ -109,7 +109,7 @@ func (t *Task) measureLatency(i int, m *operator.LatencyMarker) {
 
 // latencyHistogram registers the histogram for w under Flink's metric name.
 func (t *Task) latencyHistogram(w latencyKey) *operator.Histogram {
-	g := (&metricGroup{t: t}).Group("latency", "")
+	g := (&metricGroup{registry: &t.metrics}).Group("latency", "")
 	if t.cfg.Latency.Granularity != Single {
 		g = g.Group("source_id", w.source.String())
 	}

@@ -43,31 +43,25 @@ func (f *flushPolicy) init(bufferTimeout time.Duration) {
 	f.idled = -f.idleGap
 }
 
-// elapsed is the time since the task's start, on the monotonic clock.
-func (t *Task) elapsed() time.Duration { return time.Since(t.start) }
-
 // loop runs until the input has ended, or the task has stopped for a savepoint.
 func (t *Task) loop() {
-	for !t.ckpt.stopped {
-		if t.at == len(t.inbox) { // After a restore, the inbox starts with the in-flight records.
-			var actions []func()
-			t.inbox, actions = t.gate.Take(t.inbox)
-			t.at = 0
-			t.meter.inbox.Store(int64(len(t.inbox)))
+	for !t.phase.stopped {
+		if t.inbox.empty() { // After a restore, the inbox starts with the in-flight records.
+			actions := t.inbox.take()
+			t.meter.inbox.Store(int64(len(t.inbox.messages)))
 			t.act(actions)
 			t.settleCheckpoints()
 		}
-		took := len(t.inbox) > 0
-		for t.at < len(t.inbox) && !t.ckpt.stopped {
-			m := &t.inbox[t.at]
-			t.at++
-			if t.ckpt.align.quiet() && m.Kind != frame.Barrier && m.Kind != frame.End {
+		took := len(t.inbox.messages) > 0
+		for !t.inbox.empty() && !t.phase.stopped {
+			m := t.inbox.next()
+			if t.barriers.align.quiet() && m.Kind != frame.Barrier && m.Kind != frame.End {
 				t.read(m)
 			} else {
 				t.message(m)
 			}
 			*m = operator.Message{} // The batch was returned to its producer, so drop the reference.
-			if t.ckpt.inputEnded {
+			if t.phase.inputEnded {
 				return
 			}
 			t.between()
@@ -76,7 +70,7 @@ func (t *Task) loop() {
 		if took {
 			continue
 		}
-		if t.ckpt.stopped {
+		if t.phase.stopped {
 			return
 		}
 		if t.source == nil || !t.inputEnded() { // A source first waits for the early inputs of its chain to end.
@@ -84,7 +78,7 @@ func (t *Task) loop() {
 			continue
 		}
 		t.waitForCapacity()
-		if t.ckpt.halted != 0 {
+		if t.phase.halted != 0 {
 			continue
 		}
 		next := t.poll()
@@ -109,10 +103,10 @@ func (t *Task) loop() {
 // settleCheckpoints runs deferred checkpoint events between two messages or source polls, and blocks while the task is
 // halted for a savepoint.
 func (t *Task) settleCheckpoints() {
-	if len(t.ckpt.later) > 0 {
+	if len(t.phase.later) > 0 {
 		t.events()
 	}
-	if t.ckpt.halted != 0 {
+	if t.phase.halted != 0 {
 		t.awaitStopOutcome()
 	}
 }
@@ -124,17 +118,17 @@ func (t *Task) read(m *operator.Message) {
 		t.latencyArrived(m.Data.(*operator.LatencyMarker))
 		return
 	}
-	if t.ckpt.flight != nil {
-		t.overtaken(m)
+	if t.barriers.flight != nil {
+		t.barriers.overtaken(m)
 	}
-	t.ckpt.begun = m
+	t.inbox.begun = m
 	for {
 		done, err := t.inputs[m.Input].Read(m)
 		if err != nil {
 			t.unwind(t.badInput(err))
 		}
 		if done {
-			t.ckpt.begun = nil
+			t.inbox.begun = nil
 			return
 		}
 		t.between()
@@ -181,7 +175,7 @@ func (t *Task) act(actions []func()) {
 // between does the work between two batches: mailbox actions, metrics, timers and the periodic flush of a busy task.
 func (t *Task) between() {
 	t.serviceMailbox()
-	if t.ckpt.halted != 0 {
+	if t.phase.halted != 0 {
 		return
 	}
 	now := t.elapsed()
@@ -190,8 +184,8 @@ func (t *Task) between() {
 		t.publish()
 		t.meter.counted.Store(t.meter.now())
 	}
-	if len(t.timers) > 0 && !t.timersPaused() {
-		t.fire(now)
+	if t.timers.next() <= now && !t.timersPaused() {
+		t.timers.fire(now)
 	}
 	if t.flush.busy >= 0 && now-t.flush.last >= t.flush.busy {
 		t.flushOutputs(now)
@@ -203,23 +197,23 @@ func (t *Task) serviceMailbox() {
 	if t.gate.Urgent() || t.ending.Load() {
 		t.act(t.gate.Actions())
 		t.events()
-		if t.ckpt.halted != 0 {
+		if t.phase.halted != 0 {
 			return // A task that has halted for a savepoint must not emit.
 		}
 	}
-	if t.ckpt.capture != nil {
-		t.capturing()
+	if t.snapshots.capture != nil {
+		t.snapshots.capturing()
 	}
 	t.waitForCapacity()
 }
 
 // waitForCapacity blocks until no output is full or the task has halted for a savepoint. Mailbox actions run meanwhile.
 func (t *Task) waitForCapacity() {
-	for t.ckpt.halted == 0 && t.full() {
+	for t.phase.halted == 0 && t.full() {
 		for _, o := range t.outlets {
 			o.Flush() // The consumer may be waiting for frames that are still buffered here.
 		}
-		if !t.capturing() {
+		if !t.snapshots.capturing() {
 			t.publishBlocked()
 			t.meter.backpressured(true)
 			t.gate.WaitRoom()
@@ -275,15 +269,15 @@ func (t *Task) idle(at time.Time) {
 // yield waits for an action or a timer and runs it, while an operator is in the middle of a record. The wait counts as
 // busy time, because this operator is the bottleneck.
 func (t *Task) yield() {
-	t.ckpt.yielding = true
+	t.phase.yielding = true
 	if !t.ending.Load() {
 		if end, ok := t.prepare(time.Time{}); ok {
 			t.gate.WaitAction(end) // It returns at once if an action is queued.
 		}
 	}
 	t.act(t.gate.Actions())
-	t.ckpt.yielding = false
-	if len(t.ckpt.later) > 0 {
+	t.phase.yielding = false
+	if len(t.phase.later) > 0 {
 		t.gate.Interrupt().Set() // Run the deferred events after this record, not after the whole batch.
 	}
 }
@@ -293,10 +287,9 @@ func (t *Task) yield() {
 func (t *Task) prepare(at time.Time) (end time.Time, ok bool) {
 	t.reportBuffers()
 	now, timed := t.elapsed(), !t.timersPaused()
-	if len(t.timers) > 0 && timed {
-		t.fire(now)
+	if timed {
+		t.timers.fire(now)
 	}
-	const never = time.Duration(1<<63 - 1)
 	until := never
 	if len(t.idlers) > 0 {
 		if next := t.flush.idled + t.flush.idleGap; now >= next {
@@ -326,11 +319,11 @@ func (t *Task) prepare(at time.Time) (end time.Time, ok bool) {
 			until = min(until, next)
 		}
 	}
-	if len(t.timers) > 0 && timed {
-		until = min(until, t.timers[0].at)
+	if timed {
+		until = min(until, t.timers.next())
 	}
 	// The inbox may have filled meanwhile: a checkpoint between two timers takes messages from the gate.
-	if !t.ckpt.yielding && (t.at < len(t.inbox) || t.capturing()) || until <= t.elapsed() {
+	if !t.phase.yielding && (!t.inbox.empty() || t.snapshots.capturing()) || until <= t.elapsed() {
 		return time.Time{}, false
 	}
 	if until != never {

@@ -14,10 +14,11 @@ type meter struct {
 	polled        operator.Counter // records emitted by the source
 	local, remote operator.Traffic // input from producers in this process and in other processes
 	sent          []*operator.Traffic
-	actions       operator.Counter // mailbox actions run
-	fired         operator.Counter // keyed timers fired
-	published     time.Duration    // time of the last publish, relative to the task's start
-	measured      time.Duration    // time of the last measurement of output buffer usage
+	counts        []*operator.Counter // per-operator record counters
+	actions       operator.Counter    // mailbox actions run
+	fired         operator.Counter    // keyed timers fired
+	published     time.Duration       // time of the last publish, relative to the task's start
+	measured      time.Duration       // time of the last measurement of output buffer usage
 
 	base    time.Time
 	idle    atomic.Int64 // nanoseconds spent waiting for work, excluding the current wait
@@ -133,7 +134,7 @@ const publishEvery = 10 * time.Millisecond
 // publish makes the task's counters visible to other goroutines.
 func (t *Task) publish() {
 	m := &t.meter
-	m.inbox.Store(int64(len(t.inbox) - t.at))
+	m.inbox.Store(int64(len(t.inbox.unread())))
 	m.polled.Publish()
 	m.actions.Publish()
 	m.local.Publish()
@@ -152,17 +153,10 @@ func (t *Task) publish() {
 	for _, s := range m.sent {
 		s.Publish()
 	}
-	for _, c := range t.counts {
+	for _, c := range m.counts {
 		c.Publish()
 	}
-	t.mu.Lock()
-	metrics, metricsRead := t.metrics, t.metricsRead
-	t.metricsRead = false
-	t.mu.Unlock()
-	for i := range metrics {
-		metrics[i].publish()
-	}
-	if metricsRead {
+	if t.metrics.publish() {
 		t.publishUsage()
 	}
 }

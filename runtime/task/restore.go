@@ -21,7 +21,7 @@ const jointMark = 1 << 10
 // writeInputState writes the input watermarks and whether the input has ended. The section is stored with the head
 // operator of the chain. Block i holds the watermark of input i.
 func (t *Task) writeInputState(w snapshot.Writer) {
-	section := w.Section(snapshot.Section{Operator: t.vertex.Operators[0].ID, Kind: snapshot.Raw, Name: inputSection, Meta: snapshot.InputMeta(t.ckpt.inputEnded)})
+	section := w.Section(snapshot.Section{Operator: t.vertex.Operators[0].ID, Kind: snapshot.Raw, Name: inputSection, Meta: snapshot.InputMeta(t.phase.inputEnded)})
 	for i, in := range t.inputs {
 		w.Block(section, i, binary.LittleEndian.AppendUint64(nil, uint64(in.Watermark())))
 	}
@@ -133,9 +133,9 @@ func (t *Task) readCheckpoint() (finished bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		t.ckpt.inputEnded, t.restoredWatermarks = o.ended, o.watermarks
+		t.phase.inputEnded, t.restoredWatermarks = o.ended, o.watermarks
 	}
-	t.ckpt.restoredEnded = t.ckpt.inputEnded || finished
+	t.phase.restoredEnded = t.phase.inputEnded || finished
 	return finished, nil
 }
 
@@ -195,7 +195,7 @@ func (t *Task) load() error {
 				"does not have any more: declare it again, or allow state that is not restored", left[0].Name)))
 		}
 	}
-	return nil
+	return t.accumulators.restore(t.from.Accumulators)
 }
 
 // damaged reports whether err means that the restored state is invalid, so that another attempt would fail the same
@@ -242,15 +242,13 @@ func (t *Task) resumeWatermarks() {
 // forwardEnd replaces the main loop in a task whose input had ended in the restored checkpoint. It waits for all
 // channels to end, then ends its outputs.
 func (t *Task) forwardEnd() {
-	for !t.ckpt.align.allEnded() && !t.ckpt.stopped {
+	for !t.barriers.align.allEnded() && !t.phase.stopped {
 		t.waitAndRunActions()
-		for t.at < len(t.inbox) {
-			m := &t.inbox[t.at]
-			t.at++
-			t.message(m)
+		for !t.inbox.empty() {
+			t.message(t.inbox.next())
 		}
 	}
-	if t.ckpt.stopped {
+	if t.phase.stopped {
 		return
 	}
 	for i, n := range t.nodes {

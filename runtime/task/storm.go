@@ -27,7 +27,7 @@ func (t *Task) betweenTimers() {
 	if t.ending.Load() {
 		t.unwind(nil)
 	}
-	capture := t.ckpt.capture
+	capture := t.snapshots.capture
 	due := t.gate.Urgent() || capture != nil && time.Since(capture.wrote) >= maxCapture
 	if due && t.mayInterruptTimers() {
 		t.serviceMailbox()
@@ -37,12 +37,12 @@ func (t *Task) betweenTimers() {
 
 // mayInterruptTimers reports whether a snapshot would be consistent with the position in the input.
 func (t *Task) mayInterruptTimers() bool {
-	c := &t.ckpt
-	ending := c.drained || c.inputEnded || c.halted != 0 || c.begun != nil && c.begun.Kind == frame.End
+	c, begun := &t.phase, t.inbox.begun
+	ending := c.drained || c.inputEnded || c.halted != 0 || begun != nil && begun.Kind == frame.End
 	if ending || c.yielding || len(t.chained) > 0 {
 		return false
 	}
-	return t.firing || slices.ContainsFunc(t.inputs, func(in operator.Input) bool {
+	return t.timers.firing || slices.ContainsFunc(t.inputs, func(in operator.Input) bool {
 		w, ok := in.(interface{ DeliversWatermark() bool })
 		return ok && w.DeliversWatermark()
 	})

@@ -15,7 +15,6 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
-	"github.com/flink-go/flink-go/internal/engine/accumulators"
 	"github.com/flink-go/flink-go/internal/engine/drops"
 	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 	"github.com/flink-go/flink-go/internal/engine/refill"
@@ -38,6 +37,7 @@ const AttemptLabel = "attempt_id"
 
 // Task is one attempt of one subtask. It runs until its input ends, it fails, or Cancel is called.
 type Task struct {
+	clock
 	cfg    Config
 	vertex *graph.JobVertex
 	log    *slog.Logger
@@ -47,58 +47,35 @@ type Task struct {
 	end    context.CancelCauseFunc
 	ending atomic.Bool // ctx has ended
 	gate   *network.Gate
-	meter  meter
-	rates  rates
-	built  atomic.Pointer[built] // for Report; nil until the operators are created
+
+	meter        meter
+	metrics      registry
+	reporter     reporter
+	accumulators accumulatorSet
 
 	mu              sync.Mutex
 	state           core.ExecutionState
 	failure         error // the first failure, or nil
 	canceled        bool
-	metrics         []metric
-	tooManyMetrics  bool // the warning about maxMetrics was logged
-	metricsRead     bool // Report was called since the last publish
-	accs            []accumulator
-	lastAccs        []core.Accumulator // the values last read on the task's goroutine
-	accsAsked       bool
-	restoredAccs    *accumulators.Restored // set once the operators are open
-	deferFailures   bool                   // halted for a savepoint, so network failures are deferred
-	deferredFailure error                  // the first deferred failure
-	// contributions holds the cancel functions of the snapshots in progress, by checkpoint ID.
-	contributions map[int64]context.CancelCauseFunc
+	deferFailures   bool  // halted for a savepoint, so network failures are deferred
+	deferredFailure error // the first deferred failure
 
 	// Only the task's goroutine uses the fields below.
-	disk               StateStore // nil: keyed state is on the heap
-	ckpt               checkpoints
-	flow               flowControl
-	from               *Restored      // the restored checkpoint, or nil
-	restoredWatermarks map[int]int64  // by input
-	edgesIn            []network.Edge // in the order of vertex.Inputs
-	chained            []chained
-	inbox              []operator.Message
-	at                 int // index of the first unread message in inbox
-	nodes              []*node
-	active             int32 // index of the node whose user code runs or ran last, -1: none yet
-	inputs             []operator.Input
-	counts             []*operator.Counter // per-operator record counters to publish
-	probes             map[port]operator.Probe
-	outputs            []operator.Output
-	outlets            []*network.Outlet
-	blocking           map[int]*network.BlockingOutlet // by output
-	result             *pb.TaskResult
-	source             operator.Source
-	polls              int    // records that the source may emit in one poll
-	sinks              []sink // the outputs of the source
-	ends               []sink // the operator-facing sides of the network writers
-	idlers             []func()
-	// Each throttle reports whether an operator that writes to an external consumer cannot accept more records.
-	throttles []func() bool
-	timers    timerQueue
-	timerSeq  uint64
-	firing    bool                               // a timer callback is running
-	latencies map[latencyKey]*operator.Histogram // created when the first marker arrives
+	operatorChain
+	inbox     inbox
+	phase     phase
+	barriers  barriers
+	snapshots snapshots
+	timers    timers
+	flow      flowControl
 	flush     flushPolicy
-	start     time.Time
+	polls     int                                // records that the source may emit in one poll
+	latencies map[latencyKey]*operator.Histogram // created when the first marker arrives
+	result    *pb.TaskResult
+
+	from               *Restored     // the restored checkpoint, or nil
+	restoredWatermarks map[int]int64 // by input
+	chained            []chained
 }
 
 // Start creates a task and starts its goroutine. Config.Events receives all state changes, including a failure to
@@ -109,9 +86,10 @@ func Start(cfg Config) *Task {
 	}
 	v := cfg.Chain.Vertex
 	t := &Task{
-		cfg: cfg, vertex: v, done: make(chan struct{}), start: time.Now(), active: -1, meter: meter{base: time.Now()},
+		cfg: cfg, vertex: v, done: make(chan struct{}), clock: clock{time.Now()}, meter: meter{base: time.Now()},
 		log: cfg.Log.With(keyVertex, v.Name, keySubtask, cfg.Attempt.Subtask, keyAttempt, cfg.Attempt.Attempt),
 	}
+	t.active, t.metrics.log = -1, t.log
 	t.flush.init(cfg.Job.Config.BufferTimeout)
 	if t.onlyStores() {
 		t.flush.busy = -1
@@ -123,8 +101,18 @@ func Start(cfg Config) *Task {
 	t.ctx, t.end = context.WithCancelCause(ctx)
 	t.edgesIn = t.edges()
 	t.gate = cfg.Network.NewGate(owner{t}, cfg.Attempt, t.edgesIn)
-	t.gate.Notice(t.notice(t.lookAhead))
-	t.ckpt.align = newAligner(channelsOf(t.edgesIn), !cfg.Checkpointing.AtLeastOnce)
+	t.inbox.gate = t.gate
+	t.reporter = reporter{vertex: v, terminal: len(cfg.Chain.Outs) == 0, gate: t.gate, meter: &t.meter}
+	t.snapshots = snapshots{
+		ctx: t.ctx, begin: cfg.Checkpointing.Begin, run: t.gate.Run,
+		report:  func(r CheckpointReport) { cfg.Events.Checkpoint(cfg.Attempt, r) },
+		uploads: map[int64]*contribution{}, cancels: map[int64]context.CancelCauseFunc{},
+	}
+	t.barriers = barriers{
+		clock: t.clock, task: t, snapshots: &t.snapshots, inbox: &t.inbox, meter: &t.meter, job: cfg.Job, vertex: v,
+		edges: t.edgesIn, align: newAligner(channelsOf(t.edgesIn), !cfg.Checkpointing.AtLeastOnce),
+	}
+	t.gate.Notice(t.notice(t.barriers.lookAhead))
 	if len(cfg.Chain.Outs) == 0 {
 		t.gate.Last()
 	}
@@ -207,16 +195,15 @@ func (t *Task) makeReport(metricsToo bool) Report {
 	t.mu.Lock()
 	now := t.meter.now()
 	tm := t.meter.times(t.state, now)
-	r := Report{Attempt: t.cfg.Attempt, State: t.state, Cause: t.failure, Accumulators: t.lastAccs}
-	metrics := t.metrics
-	t.metricsRead = t.metricsRead || metricsToo
-	ask := len(t.accs) > 0 && !t.accsAsked && !t.state.Terminal()
-	t.accsAsked = t.accsAsked || ask
+	r := Report{Attempt: t.cfg.Attempt, State: t.state, Cause: t.failure}
 	t.mu.Unlock()
-	r.IO = t.meter.read(tm, t.structure())
+	var ask bool
+	r.Accumulators, ask = t.accumulators.report(!r.State.Terminal())
+	metrics := t.metrics.list(metricsToo)
+	r.IO = t.meter.read(tm, t.reporter.structure())
 	r.IO.BytesSpilled = spilledBytes(metrics)
 	if metricsToo {
-		r.Metrics = t.readMetrics(now, tm, r.IO, metrics)
+		r.Metrics = t.reporter.readMetrics(now, tm, r.IO, metrics)
 	}
 	switch {
 	case ask:
@@ -262,7 +249,7 @@ func (t *Task) run() {
 	defer t.conclude()
 	defer t.release()
 	defer t.closeState()
-	defer t.leaveCheckpoints()
+	defer t.barriers.close()
 	defer func() {
 		if err := t.closeNodes(); err != nil {
 			t.fail(err)
@@ -296,13 +283,7 @@ func (t *Task) release() {
 
 // conclude reports how the task ended.
 func (t *Task) conclude() {
-	t.mu.Lock()
-	for i := range t.metrics {
-		if h := t.metrics[i].histogram; h != nil {
-			h.Want() // Make the publish below include the histogram's final values.
-		}
-	}
-	t.mu.Unlock()
+	t.metrics.wantHistograms()
 	t.publish()
 	if err := t.guard(func() error { t.readAccumulators(); return nil }); err != nil {
 		t.fail(err)
@@ -367,9 +348,6 @@ func (t *Task) work() error {
 	if err := t.load(); err != nil {
 		return err
 	}
-	if err := t.restoreAccumulators(); err != nil {
-		return err
-	}
 	if t.ending.Load() {
 		return context.Cause(t.ctx)
 	}
@@ -377,7 +355,7 @@ func (t *Task) work() error {
 		return core.E("connect task to its producers", core.Internal, t.cfg.Attempt.String(), err)
 	}
 	t.enter(core.ExecutionRunning, nil)
-	if t.ckpt.restoredEnded {
+	if t.phase.restoredEnded {
 		t.forwardEnd()
 	} else {
 		t.watchTimers()
@@ -402,7 +380,7 @@ func (t *Task) openState() error {
 	if err != nil {
 		return core.E("open state of task", core.Internal, t.cfg.Attempt.String(), err)
 	}
-	t.disk = store
+	t.disk, t.snapshots.disk = store, store
 	if c, ok := store.(StateCheckpoints); ok && t.from != nil {
 		c.Restore(t.ctx, t.from.Files, t.from.Reuse)
 	}
