@@ -4,6 +4,8 @@
 //	jobcheck        validates JobGraphs
 //	locations       refuses directories from which state could not be restored
 //	jobmasterapi    the contract between the Dispatcher and its JobMasters
+//	staging         decides whether a batch job runs stage by stage
+//	jobstart        decides from which state a JobMaster starts its job
 //	rescale         chooses the graph of a job whose parallelism changes
 //	move            the state machine of an upgrade, a rollback or a rescale
 //	keygroups       gives restored operators their max parallelism
@@ -12,6 +14,7 @@
 //	shipped         hands settings and side files to the processes of a job
 //	sqljob          the script of a SQL job, and what the SQL gateway asks its child
 //	catalog         the stored list of materialized tables
+//	subscription    the protocol of a Job Pipeline subscriber
 //	splits          assigns the splits of a source to its subtasks
 //	resume          lets an embedded job continue from its last checkpoint
 //	history         archives ended jobs in storage, and reads them back

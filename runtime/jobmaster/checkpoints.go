@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/jobstart"
 	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
@@ -49,8 +50,7 @@ type checkpoints struct {
 
 	writes        map[string]*metadataWrite // metadata writes in progress, by folder
 	starting      bool                      // start is still preparing the folder
-	tries         int                       // attempts at each storage operation during the start
-	retryFor      time.Duration             // minimum time for which those operations are retried
+	plan          jobstart.Plan             // how the job starts
 	waitReason    string                    // latest storage error that delays the start
 	stopping      atomic.Bool               // the job is ending, so retries should stop
 	jobEnded      bool                      // the job has ended
@@ -99,7 +99,6 @@ func newCheckpoints(m *JobMaster) (*checkpoints, error) {
 func settingsOf(cfg *config) (*checkpoints, error) {
 	job := cfg.Job
 	c := &checkpoints{
-		tries:   readTries,
 		storage: cfg.Storage, settings: checkpoint.Merge(job.Config.Checkpointing, cfg.Checkpointing),
 		vertices: map[core.VertexID]int{}, writes: map[string]*metadataWrite{}, first: 1,
 	}

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,147 +12,167 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/control/jobstart"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
 
-// readTries is how often a new job tries to read the checkpoint that it starts from.
-const readTries = 5
+// startFacts describes the job for jobstart.For.
+func (c *checkpoints) startFacts() jobstart.Facts {
+	cfg := &c.m.cfg
+	facts := jobstart.Facts{Restore: cfg.Job.Restore, Periodic: c.settings.Interval > 0, Journaled: cfg.Journal != nil}
+	if !cfg.RestartIsDefault || cfg.Job.Config.Restart.Type != "" {
+		facts.Patience = c.m.exec.Patience()
+	}
+	if cfg.Recover != nil {
+		facts.Pointers = cfg.Recover.Pointers
+	}
+	if cfg.resume != nil {
+		facts.Predecessor = &jobstart.Predecessor{DropsState: c.dropsOwnState(), Refilled: cfg.joined.folder, Trial: cfg.trial}
+		if latest := c.core.Latest(); latest != nil {
+			facts.Predecessor.Latest = latest.Folder
+		}
+	}
+	return facts
+}
 
 // start claims the checkpoint folder, reads the checkpoint to restore from, and then calls begin. If the restore is
 // impossible, the job fails; in a takeover, only the JobMaster stops.
 func (c *checkpoints) start(begin func()) {
-	m := c.m
-	restore := m.cfg.Job.Restore
-	if m.cfg.resume != nil {
-		restore = graph.Restore{AllowNonRestored: c.dropsOwnState()}
-		if l := c.core.Latest(); l != nil {
-			restore.Path = l.Folder
-		}
-		if folder := m.cfg.joined.folder; folder != "" {
-			restore = graph.Restore{Path: folder, AllowNonRestored: true}
-			c.core.ShareNothing() // the shared files are deleted with the refill job
-		}
+	c.plan = jobstart.For(c.startFacts())
+	if c.plan.SharesNothing {
+		c.core.ShareNothing()
 	}
-	var stored *pb.CheckpointPointers
-	if m.cfg.Recover != nil && m.cfg.resume == nil {
-		stored = m.cfg.Recover.Pointers
-	}
-	if len(stored.GetCompleted()) > 0 {
-		restore = graph.Restore{} // the stored checkpoints supersede the restore path of the submission
-	} else if restore.Path == "" && c.settings.Interval <= 0 {
-		c.setFirstID(1, stored)
+	if !c.plan.UsesStorage {
+		c.setFirstID(nil)
 		begin()
 		return
 	}
-	type found struct {
-		meta      *checkpoint.Metadata
-		fallbacks []fallback
-		there     []int64 // ids of checkpoints in the folder
-		kept      []keptCheckpoint
-		first     int64 // lowest checkpoint ID of this job; 0 if it is not stored
-		fault     error // error of the Journal, after which this JobMaster must retire
-	}
-	me := newOwner(m.cfg.Service.Address(), m.cfg.identity())
-	c.starting, c.self = true, me
-	if stored != nil || m.cfg.resume != nil && !m.cfg.trial {
-		c.tries = math.MaxInt // the job has run before, so it waits out a storage outage
-	}
-	if !m.cfg.trial && (!m.cfg.RestartIsDefault || m.cfg.Job.Config.Restart.Type != "") {
-		c.retryFor = m.exec.Patience() // without a chosen strategy, a wrong folder is reported at once
-	}
-	rpc.Await(m.ep, func(ctx context.Context) (f found, err error) {
-		if c.folder != "" {
-			err = retryStorage(ctx, c.startRetryPolicy(), func() (err error) {
-				f.there, err = c.claim(ctx, me, func(there []int64) error {
-					f.first, f.fault = c.storeFirst(ctx, stored, 1+slices.Max(append(there, 0)))
-					return f.fault
-				})
-				if f.fault != nil {
-					return nil //nolint:nilerr // there is nothing more to try
-				}
-				return err
-			})
-			if err != nil || f.fault != nil {
-				return f, err
-			}
+	c.starting, c.self = true, newOwner(c.m.cfg.Service.Address(), c.m.cfg.identity())
+	rpc.Await(c.m.ep, c.readStart, func(found startState, err error) {
+		if c.started(&found, err) {
+			begin()
 		}
-		if restore.Path != "" {
-			f.meta, err = c.read(ctx, restore)
-			if err == nil && m.cfg.resume == nil {
-				f.fallbacks = c.readFallbacks(ctx, f.meta.GetCheckpoint())
-			}
-		}
-		if err == nil {
-			f.kept, err = c.readKept(ctx, stored)
-		}
-		return f, err
-	}, func(f found, err error) {
-		c.starting = false
-		if c.waitReason != "" && err == nil {
-			m.log.Info("the storage of checkpoints answers again")
-		}
-		c.waitReason = ""
-		if c.jobEnded { // the job was canceled meanwhile
-			c.disown()
-			c.nextDelete()
-			return
-		}
-		if f.fault != nil {
-			m.retire(fmt.Errorf("store pointers to checkpoints: %w", f.fault))
-			return
-		}
-		if f.first > 0 {
-			c.journal.extras.first = f.first
-		}
-		if err != nil && stored != nil && c.stopping.Load() && !isPermanent(err) {
-			m.log.Warn("the job is canceled without its checkpoints, which cannot be read", keyCause, err)
-			f.kept, err = keptFromPointers(stored)
-		}
-		now := time.Now()
-		switch {
-		case err != nil:
-		case len(f.kept) > 0:
-			err = c.takeOver(f.kept)
-		case f.meta == nil:
-		case m.cfg.resume != nil:
-			c.core.Resumed(now, f.meta.GetCoordinators())
-			err = m.restoreSources(f.meta.CheckpointMetadata)
-		default:
-			c.registerFallbacks(f.fallbacks)
-			err = c.restoredFrom(now, f.meta, restore.Claim)
-		}
-		if err != nil && stored != nil { // stop only the JobMaster, and keep the job's stored state
-			m.log.Error("the job cannot be taken over", keyCause, err)
-			m.retire(core.E("take over job", core.Invalid, m.cfg.Job.ID.String(), err))
-			return
-		}
-		if err != nil {
-			m.log.Error("the job cannot start", keyCause, err)
-			if !c.stopping.Load() {
-				c.restoreFailed()
-			}
-			m.apply(m.exec.Fail(now, m.failure(core.E("start job", core.Invalid, m.cfg.Job.ID.String(), err))))
-			return
-		}
-		c.orphans, c.orphanSavepoints = orphans(stored, f.there), orphanSavepoints(stored)
-		c.setFirstID(1+slices.Max(append(f.there, 0)), stored)
-		begin()
 	})
+}
+
+// startState is what the storage holds for the start of a job.
+type startState struct {
+	meta      *checkpoint.Metadata // of the plan's Restore
+	fallbacks []fallback
+	kept      []keptCheckpoint // of the plan's Pointers
+	there     []int64          // IDs of the checkpoints in the folder
+	first     int64            // lowest checkpoint ID of this job; 0 if it is not stored
+	fault     error            // error of the Journal, after which this JobMaster must retire
+}
+
+// readStart does the storage operations of the plan. It runs on its own goroutine.
+func (c *checkpoints) readStart(ctx context.Context) (found startState, err error) {
+	if c.folder != "" {
+		err = retryStorage(ctx, c.startRetryPolicy(), func() (err error) {
+			found.there, err = c.claim(ctx, c.self, func(there []int64) error {
+				found.first, found.fault = c.storeFirst(ctx, jobstart.After(there))
+				return found.fault
+			})
+			if found.fault != nil {
+				return nil //nolint:nilerr // another attempt would not mend the Journal
+			}
+			return err
+		})
+		if err != nil || found.fault != nil {
+			return found, err
+		}
+	}
+	switch c.plan.From {
+	case jobstart.Nothing:
+	case jobstart.OwnCheckpoints:
+		found.kept, err = c.readKept(ctx, c.plan.Pointers)
+	case jobstart.Handover:
+		found.meta, err = c.read(ctx, c.plan.Restore)
+	case jobstart.Snapshot:
+		if found.meta, err = c.read(ctx, c.plan.Restore); err == nil {
+			found.fallbacks = c.readFallbacks(ctx, found.meta.GetCheckpoint())
+		}
+	}
+	return found, err
+}
+
+// started applies the result of readStart, and reports whether the job can begin.
+func (c *checkpoints) started(found *startState, err error) bool {
+	m, stored := c.m, c.plan.Pointers
+	if c.waitReason != "" && err == nil {
+		m.log.Info("the storage of checkpoints answers again")
+	}
+	c.starting, c.waitReason = false, ""
+	switch {
+	case c.jobEnded: // the job was canceled meanwhile
+		c.disown()
+		c.nextDelete()
+		return false
+	case found.fault != nil:
+		m.retire(fmt.Errorf("store pointers to checkpoints: %w", found.fault))
+		return false
+	case found.first > 0:
+		c.journal.extras.first = found.first
+	}
+	if err != nil && c.plan.IsTakeover() && c.stopping.Load() && !isPermanent(err) {
+		m.log.Warn("the job is canceled without its checkpoints, which cannot be read", keyCause, err)
+		found.kept, err = keptFromPointers(stored)
+	}
+	if err == nil {
+		err = c.restore(found)
+	}
+	if err != nil {
+		c.startFailed(err)
+		return false
+	}
+	c.orphans, c.orphanSavepoints = orphans(stored, found.there), orphanSavepoints(stored)
+	c.setFirstID(found.there)
+	return true
+}
+
+// restore loads what readStart has found into the coordinator and the split assigners.
+func (c *checkpoints) restore(found *startState) error {
+	switch {
+	case c.plan.From == jobstart.OwnCheckpoints:
+		return c.takeOver(found.kept)
+	case found.meta == nil: // there is no state, or the job was canceled before it could be read
+		return nil
+	case c.plan.From == jobstart.Handover:
+		c.core.Resumed(time.Now(), found.meta.GetCoordinators())
+		return c.m.restoreSources(found.meta.CheckpointMetadata)
+	default:
+		c.registerFallbacks(found.fallbacks)
+		return c.restoredFrom(time.Now(), found.meta, c.plan.Restore.Claim)
+	}
+}
+
+func (c *checkpoints) startFailed(err error) {
+	m := c.m
+	if c.plan.IsTakeover() { // stop only the JobMaster, and keep the job's stored state
+		m.log.Error("the job cannot be taken over", keyCause, err)
+		m.retire(core.E("take over job", core.Invalid, m.cfg.Job.ID.String(), err))
+		return
+	}
+	m.log.Error("the job cannot start", keyCause, err)
+	if !c.stopping.Load() {
+		c.restoreFailed()
+	}
+	m.apply(m.exec.Fail(time.Now(), m.failure(core.E("start job", core.Invalid, m.cfg.Job.ID.String(), err))))
 }
 
 // storeFirst stores the job's lowest checkpoint ID before any checkpoint is taken, so that a later JobMaster can tell
 // orphans from the checkpoints of an earlier job. first is the lowest free ID. In a takeover the write also confirms
 // leadership, since a deposed leader must not mark a folder that an ended job has released.
-func (c *checkpoints) storeFirst(ctx context.Context, stored *pb.CheckpointPointers, first int64) (int64, error) {
-	if c.m.cfg.Journal == nil || c.m.cfg.resume != nil {
+func (c *checkpoints) storeFirst(ctx context.Context, first int64) (int64, error) {
+	if !c.plan.StoresFirstID {
 		return 0, nil
 	}
 	pointers := &pb.CheckpointPointers{Next: checkpoint.ReservedAtFirst}
-	if stored != nil {
-		pointers = proto.CloneOf(stored)
+	if c.plan.IsTakeover() {
+		pointers = proto.CloneOf(c.plan.Pointers)
 	}
 	if pointers.First == 0 {
 		pointers.First = first
@@ -166,10 +184,8 @@ func (c *checkpoints) storeFirst(ctx context.Context, stored *pb.CheckpointPoint
 }
 
 // setFirstID sets the coordinator's next checkpoint ID, and records the lowest ID that belongs to the job.
-func (c *checkpoints) setFirstID(next int64, stored *pb.CheckpointPointers) {
-	if c.m.cfg.resume == nil {
-		next = max(next, stored.GetNext())
-	}
+func (c *checkpoints) setFirstID(there []int64) {
+	next := c.plan.NextID(there)
 	c.core.StartAt(next)
 	c.first = next
 	if c.journal.extras.first > 0 {
@@ -211,7 +227,7 @@ func (c *checkpoints) read(ctx context.Context, restore graph.Restore) (*checkpo
 	}
 	job := *c.m.cfg.Job
 	// A successor restores the job's own checkpoint, so the cluster's default backend is not checked.
-	if c.m.cfg.resume == nil {
+	if c.plan.From != jobstart.Handover {
 		job.Config.StateBackend = cmp.Or(job.Config.StateBackend, c.m.cfg.StateBackend)
 	}
 	if err := checkpoint.Match(meta.CheckpointMetadata, &job, restore.AllowNonRestored); err != nil {
@@ -258,11 +274,11 @@ func completedOf(meta *checkpoint.Metadata, claim bool) checkpoint.Completed {
 
 // startRetryPolicy returns the retry predicate for storage operations at the start. It shows each error to users.
 func (c *checkpoints) startRetryPolicy() func(error) bool {
-	more, began := atMost(c.tries), time.Now()
+	failures, began := 0, time.Now()
 	return func(cause error) bool {
 		c.m.ep.Run(func() { c.startWaits(cause) })
-		tolerated := time.Since(began) < c.retryFor && core.KindOf(cause) != core.PermissionDenied
-		return !c.stopping.Load() && (more(cause) || tolerated)
+		failures++
+		return !c.stopping.Load() && c.plan.Retries(failures, time.Since(began), core.KindOf(cause))
 	}
 }
 
