@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/keygroups"
+	"github.com/flink-go/flink-go/internal/control/staging"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
@@ -51,7 +52,7 @@ func (r *role) restored(
 		c.Job.Restore = graph.Restore{}
 		return c, nil
 	}
-	c = c.Unstaged()
+	c = restoring(c)
 	inherited, err := keygroups.Inherit(meta.CheckpointMetadata, c)
 	if err != nil {
 		return nil, core.E("start from", core.Invalid, meta.URL, err)
@@ -61,7 +62,7 @@ func (r *role) restored(
 		if c, err = r.translate(sg); err != nil {
 			return nil, err
 		}
-		c = c.Unstaged()
+		c = restoring(c)
 	}
 	if planning {
 		return c, nil
@@ -76,6 +77,11 @@ func (r *role) restored(
 		return nil, fmt.Errorf("start from %s: %w", meta.URL, err)
 	}
 	return c, nil
+}
+
+// restoring returns the graph that the Dispatcher will run from a snapshot.
+func restoring(c *graph.Compiled) *graph.Compiled {
+	return staging.Follow(c, staging.Resolve(c.Job, staging.Submission{Restores: true}))
 }
 
 // sameMachine tells whether the cluster is on this machine, so that it has no other files.

@@ -19,6 +19,7 @@ import (
 	"github.com/flink-go/flink-go/internal/control/jobmasterapi"
 	"github.com/flink-go/flink-go/internal/control/locations"
 	"github.com/flink-go/flink-go/internal/control/move"
+	"github.com/flink-go/flink-go/internal/control/staging"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
@@ -247,9 +248,7 @@ func (d *Dispatcher) SubmitJob(ctx context.Context, in *pb.SubmitJobRequest) (*p
 	if err := json.Unmarshal(in.GetJobGraph(), &job); err != nil {
 		return nil, core.E("submit job", core.Invalid, "", fmt.Errorf("the job graph is not valid JSON of a job graph: %w", err))
 	}
-	if job.Restore.Path != "" || d.checkpointsByDefault(&job) {
-		job = *job.Unstaged()
-	}
+	job = *staging.Resolve(&job, staging.Submission{ClusterCheckpoints: d.cfg.Checkpoints, Restores: job.Restore.Path != ""})
 	id := job.ID.String()
 	if err := d.cfg.Quotas.Check(&job); err != nil {
 		return nil, core.E("submit job", core.Invalid, id, err)

@@ -18,6 +18,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/control/staging"
 	"github.com/flink-go/flink-go/internal/engine/spill"
 	"github.com/flink-go/flink-go/internal/transport/certs"
 	pb "github.com/flink-go/flink-go/rpc/proto"
@@ -116,9 +117,7 @@ type taskToStart struct {
 func NewHost(cfg HostConfig) (*Host, error) { return newHost(cfg, runTask) }
 
 func newHost(cfg HostConfig, start startTask) (*Host, error) {
-	if !cfg.Submitted.Config.Staged() { // The cluster may have enabled checkpoints, which rules out staged execution.
-		cfg.Compiled = cfg.Compiled.Unstaged()
-	}
+	cfg.Compiled = staging.Follow(cfg.Compiled, cfg.Submitted)
 	if err := CompareGraphs(cfg.Submitted, cfg.Compiled.Job); err != nil {
 		return nil, err
 	}

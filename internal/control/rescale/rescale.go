@@ -10,18 +10,22 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/control/staging"
 	"github.com/flink-go/flink-go/internal/sys/clip"
 )
 
 // Planner runs the program of a job with the given settings and returns its graph.
 type Planner func(settings map[string]string) (*graph.JobGraph, error)
 
-func (plan Planner) unstaged(settings map[string]string) (*graph.JobGraph, error) {
-	g, err := plan(settings)
-	if err != nil {
-		return nil, err
+// replacing returns a Planner of the graphs that the Dispatcher will run in place of old.
+func (plan Planner) replacing(old *graph.JobGraph) Planner {
+	return func(settings map[string]string) (*graph.JobGraph, error) {
+		g, err := plan(settings)
+		if err != nil {
+			return nil, err
+		}
+		return staging.Resolve(g, staging.Submission{Replaces: old}), nil
 	}
-	return g.Unstaged(), nil
 }
 
 // Bounds are the requested range of the parallelism of a vertex.
@@ -32,9 +36,7 @@ func ToParallelism(old *graph.JobGraph, parallelism int, plan Planner) (*graph.J
 	settings := map[string]string{}
 	maps.Copy(settings, old.Program.Settings)
 	settings[conf.ParallelismDefault.Key] = strconv.Itoa(parallelism)
-	if !old.Config.Staged() {
-		plan = plan.unstaged
-	}
+	plan = plan.replacing(old)
 	g, err := plan(settings)
 	if err != nil {
 		return nil, err
