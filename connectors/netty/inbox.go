@@ -223,5 +223,5 @@ func (in *inbox) finished() bool {
 func (in *inbox) goodbyesDone() bool {
 	in.lock()
 	defer in.unlock()
-	return in.publishers.Left(time.Now())
+	return in.publishers.Left()
 }

@@ -34,7 +34,7 @@ type NettySource[T any] struct {
 	delivery Delivery
 	handler  RegisterServerHandler
 	in       *inbox
-	running  sync.WaitGroup // the watch and warning goroutines
+	running  sync.WaitGroup // the goroutines that follow the registry
 	clients  sync.WaitGroup
 	stop     context.CancelFunc
 
@@ -115,6 +115,9 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 	s.metrics()
 	s.in.clientStarted() // the watch counts as a client until its first result
 	s.running.Go(func() { s.watch(run) })
+	if grace := s.in.publishers.Grace; grace > 0 {
+		s.running.Go(func() { s.confirmAbsence(run, grace/4) })
+	}
 	s.running.Go(func() { s.in.warnWhileWaiting(run, registry) })
 	return s, nil
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/internal/control/subscription"
@@ -87,6 +88,35 @@ func (s *NettySource[T]) watch(ctx context.Context) {
 	})
 	if err != nil && ctx.Err() == nil {
 		s.in.fail(fmt.Errorf("watch topic %q: %w", s.topic, classify(err)))
+	}
+}
+
+// confirmAbsence asks the registry for the topic at every interval, while a finished source doubts that it is gone.
+func (s *NettySource[T]) confirmAbsence(ctx context.Context, interval time.Duration) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		s.in.lock()
+		doubtful := s.in.publishers.Doubtful()
+		s.in.unlock()
+		if !doubtful {
+			continue
+		}
+		query, cancel := context.WithTimeout(ctx, interval)
+		topic, ok, err := s.handler.Query(query, s.topic)
+		cancel()
+		s.in.updatePublishers(func(p *subscription.Publishers) {
+			if err != nil {
+				p.Unanswered(time.Now())
+			} else if !ok || topic.Parallelism == 0 {
+				p.StillAbsent(time.Now())
+			}
+		})
 	}
 }
 

@@ -19,6 +19,7 @@ type Publishers struct {
 	unreachable []int // subtasks whose last connection attempt failed
 	leaving     bool
 	findBy      time.Time // how long a subscriber that leaves waits for an absent topic to reappear
+	absentAt    time.Time // when the registry last confirmed that the topic is absent
 }
 
 // Registered applies an entry of the registry, which lists that many subtasks, some of them ended.
@@ -32,6 +33,16 @@ func (p *Publishers) Absent(now time.Time) {
 		p.absent, p.findBy = true, now.Add(p.Grace)
 	}
 }
+
+// Doubtful reports whether the subscriber would leave without a confirmed goodbye because the topic seems absent. A
+// watch is silent while the registry is unreachable, so the caller must ask the registry, and report the answer.
+func (p *Publishers) Doubtful() bool { return p.leaving && p.absent && p.Grace > 0 }
+
+// StillAbsent records the registry's answer that it lacks the topic.
+func (p *Publishers) StillAbsent(now time.Time) { p.absentAt = now }
+
+// Unanswered records that the registry did not answer. The publisher may have been unable to register too.
+func (p *Publishers) Unanswered(now time.Time) { p.findBy = now.Add(p.Grace) }
 
 // ClientStarted counts a client that keeps a connection to one subtask.
 func (p *Publishers) ClientStarted() { p.clients++ }
@@ -54,12 +65,12 @@ func (p *Publishers) Leave(now time.Time) { p.leaving, p.findBy = true, now.Add(
 func (p *Publishers) Leaving() bool { return p.leaving }
 
 // Left reports whether every publisher subtask has confirmed the goodbye or is gone.
-func (p *Publishers) Left(now time.Time) bool {
+func (p *Publishers) Left() bool {
 	if p.complete && p.clients == 0 {
 		return true
 	}
 	// An absent topic has ended, or its lease has expired and the publisher will still answer or register again.
-	return p.absent && p.clients == len(p.unreachable) && !now.Before(p.findBy)
+	return p.absent && p.clients == len(p.unreachable) && (p.Grace == 0 || !p.absentAt.Before(p.findBy))
 }
 
 // Awaited reports whether the subscriber wants to read, but knows no publisher.

@@ -234,6 +234,10 @@ func (s *script) publishersEvent(event string, a arguments) {
 		p.Registered(int(a.number("of")), int(a.number("listed")), 0)
 	case "absent":
 		p.Absent(s.now)
+	case "still-absent":
+		p.StillAbsent(s.now)
+	case "unanswered":
+		p.Unanswered(s.now)
 	case "client-started":
 		p.ClientStarted()
 	case "client-stopped":
@@ -250,7 +254,7 @@ func (s *script) publishersEvent(event string, a arguments) {
 	if s.publishers.Awaited() {
 		s.say("waits for the topic")
 	}
-	if s.publishers.Leaving() && s.publishers.Left(s.now) {
+	if s.publishers.Leaving() && s.publishers.Left() {
 		s.say("may end")
 	}
 }
