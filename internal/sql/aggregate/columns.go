@@ -26,12 +26,16 @@ type Column interface {
 	Partials(columns []vector.Vector, from, to int) (rest []vector.Vector)
 	// Merge adds each partial result in the first columns to a group, and returns the other columns.
 	Merge(groups []int32, columns []vector.Vector) (rest []vector.Vector)
+	// Clear empties the groups [from, to).
+	Clear(from, to int)
+	// Combine takes the steps in their order.
+	Combine(steps []Step)
 	// Result is Call.Result for a group.
 	Result(group int) (vector.Value, error)
 }
 
 // HasColumn reports whether NewColumn supports the call.
-func (c *Call) HasColumn() bool { return !c.Distinct && !c.KeepNulls && c.function.newColumn != nil }
+func (c *Call) HasColumn() bool { return !c.Distinct && c.function.newColumn != nil }
 
 // NewColumn returns accumulators without groups.
 func (c *Call) NewColumn() Column { return c.function.newColumn(c) }

@@ -184,7 +184,7 @@ func TestColumnsAgreeWithAdding(t *testing.T) {
 		}
 		groups := slices.Clone(s.groups)
 		for row := range groups {
-			if s.batch.Columns[0].IsNull(row) || s.Filter >= 0 && !s.batch.Columns[1].IsTrue(row) {
+			if !s.Counts(s.batch, row) {
 				groups[row] = testGroups // the spare one
 			}
 		}
@@ -203,5 +203,34 @@ func TestColumnsAgreeWithAdding(t *testing.T) {
 		}
 		s.check(t, "in a column", 0, whole.Result)
 		s.check(t, "in merged columns", 0, merged.Result)
+
+		single, combined := make([]int32, len(groups)), s.NewColumn()
+		var steps []Step
+		for row, group := range slices.Backward(groups) {
+			single[row] = int32(testGroups + len(groups)) // the spare one
+			if group < testGroups {
+				single[row] = int32(testGroups + row)
+				steps = append(steps, Step{group, single[row], group})
+			}
+		}
+		combined.Grow(testGroups + len(groups))
+		combined.Add(single, &s.batch.Columns[0])
+		combined.Combine(steps)
+		s.check(t, "in combined columns", 0, combined.Result)
+	}
+}
+
+func TestFoldsAgreeWithAdding(t *testing.T) {
+	for s := range samples(t) {
+		fold := s.NewFold()
+		s.check(t, "folded", 0, func(group int) (vector.Value, error) {
+			fold.Reset()
+			for row, g := range s.groups {
+				if int(g) == group {
+					fold.Add(s.batch, row, row+1, 1)
+				}
+			}
+			return fold.Result()
+		})
 	}
 }

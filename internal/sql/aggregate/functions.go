@@ -120,9 +120,11 @@ func collect(_ *Call, a *Accumulator) (vector.Value, error) {
 	return vector.Value{Str: string(entries)}, nil
 }
 
+var errSeveralRows = errors.New("a subquery that is used as a value returned more than one row")
+
 func single(_ *Call, a *Accumulator) (vector.Value, error) {
 	if a.N > 1 {
-		return vector.Value{}, errors.New("a subquery that is used as a value returned more than one row")
+		return vector.Value{}, errSeveralRows
 	}
 	return unpack(a.More.bag(nil).At(0)), nil
 }

@@ -57,28 +57,47 @@ func percentile(c *Call, a *Accumulator) (vector.Value, error) {
 		m.Sorted = new(ordered.Values)
 		m.sortCounts(weighted(m.Sorted))
 	}
-	sorted, fractions := weighted(m.Sorted), c.Fractions()
-	if sorted.Weight() == 0 || len(fractions) == 0 {
-		return vector.Value{Null: true}, nil
+	sorted := weighted(m.Sorted)
+	return c.Percentile(sorted.Weight(), func(i int64) vector.Value { return unpack(sorted.AtWeight(i).Packed) }), nil
+}
+
+// NeedsSortedValues reports whether the result of the call is that of Percentile, with each row at its Frequency.
+func (c *Call) NeedsSortedValues() bool { return c.function.Constant == Fractions && !c.Distinct }
+
+// Frequency returns how often PERCENTILE counts the value of a row of a batch.
+func (c *Call) Frequency(b *vector.Batch, row int) int64 {
+	switch {
+	case !c.Counts(b, row):
+		return 0
+	case len(c.Args) > 1:
+		return max(b.Columns[c.Args[1]].Ints[row], 0)
+	default:
+		return 1
+	}
+}
+
+// Percentile returns the result of PERCENTILE for n values. at returns one by its position in their ascending order.
+func (c *Call) Percentile(n int64, at func(int64) vector.Value) vector.Value {
+	if n == 0 || c.Type.Kind == types.Array && c.Constant.Str == "" {
+		return vector.Value{Null: true}
 	}
 	if c.Type.Kind != types.Array {
-		return c.interpolate(sorted, c.Constant.Float), nil
+		return c.interpolate(n-1, at, c.Constant.Float)
 	}
 	var array []byte
-	for _, f := range fractions {
-		array = vector.Pack(array, vector.Floats, c.interpolate(sorted, f.Float))
+	for _, f := range c.Fractions() {
+		array = vector.Pack(array, vector.Floats, c.interpolate(n-1, at, f.Float))
 	}
-	return vector.Value{Str: string(array)}, nil
+	return vector.Value{Str: string(array)}
 }
 
 // interpolate returns the value at a fraction of a multiset, which lies between the two nearest elements.
-func (c *Call) interpolate(sorted ordered.List[ordered.Value], fraction float64) vector.Value {
-	last := sorted.Weight() - 1
+func (c *Call) interpolate(last int64, at func(int64) vector.Value, fraction float64) vector.Value {
 	position := fraction * float64(last)
-	below, above := sorted.AtWeight(min(int64(position), last)), sorted.AtWeight(min(int64(math.Ceil(position)), last))
-	result := toFloat(c.ArgTypes[0], unpack(below.Packed))
+	below, above := at(min(int64(position), last)), at(min(int64(math.Ceil(position)), last))
+	result := toFloat(c.ArgTypes[0], below)
 	if above != below {
-		result += (toFloat(c.ArgTypes[0], unpack(above.Packed)) - result) * (position - math.Floor(position))
+		result += (toFloat(c.ArgTypes[0], above) - result) * (position - math.Floor(position))
 	}
 	return vector.Value{Float: result}
 }

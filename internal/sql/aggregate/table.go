@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/flink-go/flink-go/internal/sql/types"
+	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
 // function is all that is known about an aggregate function. The table names no fields, so that an entry which lacks a
@@ -36,21 +37,22 @@ var functions = map[string]*function{
 	"MAX":       {takes(same), greatest.accumulation(), greatest.merging(), greatest.newColumn},
 	"ANY_VALUE": {takes(same), least.accumulation(), notMerged, least.newColumn},
 
-	"VAR_POP":     {takes(wideDecimal(6)), variance(0, false), notMerged, noColumn},
-	"VAR_SAMP":    {takes(wideDecimal(6)), variance(1, false), notMerged, noColumn},
-	"VARIANCE":    {takes(wideDecimal(6)), variance(1, false), notMerged, noColumn},
-	"STDDEV_POP":  {takes(wideDecimal(6)), variance(0, true), notMerged, noColumn},
-	"STDDEV_SAMP": {takes(wideDecimal(6)), variance(1, true), notMerged, noColumn},
-	"STDDEV":      {takes(wideDecimal(6)), variance(1, true), notMerged, noColumn},
+	"VAR_POP":     {takes(wideDecimal(6)), variance(0, false), notMerged, newVarianceColumn},
+	"VAR_SAMP":    {takes(wideDecimal(6)), variance(1, false), notMerged, newVarianceColumn},
+	"VARIANCE":    {takes(wideDecimal(6)), variance(1, false), notMerged, newVarianceColumn},
+	"STDDEV_POP":  {takes(wideDecimal(6)), variance(0, true), notMerged, newVarianceColumn},
+	"STDDEV_SAMP": {takes(wideDecimal(6)), variance(1, true), notMerged, newVarianceColumn},
+	"STDDEV":      {takes(wideDecimal(6)), variance(1, true), notMerged, newVarianceColumn},
 	"PERCENTILE":  {percentileSignature, reversible(addWithFrequency, percentile), notMerged, noColumn},
 
-	"FIRST_VALUE":  {takes(same).with(Syntax{NullTreatment: true}), byArrival(false), notMerged, noColumn},
-	"LAST_VALUE":   {takes(same).with(Syntax{NullTreatment: true}), byArrival(true), notMerged, noColumn},
-	"SINGLE_VALUE": {takes(same).keepingNulls(), reversible(addListed, single), notMerged, noColumn},
+	"FIRST_VALUE":  {takes(same).with(Syntax{NullTreatment: true}), byArrival(false), notMerged, firstRow.newColumn},
+	"LAST_VALUE":   {takes(same).with(Syntax{NullTreatment: true}), byArrival(true), notMerged, lastRow.newColumn},
+	"SINGLE_VALUE": {takes(same).keepingNulls(), reversible(addListed, single), notMerged, onlyRow.newColumn},
 
-	"LISTAGG": {takes(anyText).with(Syntax{Constant: Separator}), reversible(addListed, listagg), notMerged, noColumn},
+	"LISTAGG": {listaggSignature, reversible(addListed, listagg), notMerged, noColumn},
 	"ARRAY_AGG": {
-		takes(arrayOf).with(Syntax{NullTreatment: true}).keepingNulls(), reversible(addListed, arrayAgg), notMerged, noColumn,
+		takes(arrayOf).with(Syntax{NullTreatment: true}).keepingNulls().joining((*vector.Vector).Pack),
+		reversible(addListed, arrayAgg), notMerged, noColumn,
 	},
 	"COLLECT": {takes(multisetOf).neverNull(), reversible(addCounted, collect), notMerged, noColumn},
 	"JSON_ARRAYAGG": {
@@ -102,6 +104,8 @@ type signature struct {
 	typeOf     func(name string, args []types.Type) (types.Type, error)
 	keepsNulls bool // the default of Call.KeepNulls
 	ofNothing  bool // no rows have a result too, which otherwise is NULL
+	// join is set if the result is the values one after the other. It appends one.
+	join func(v *vector.Vector, dst []byte, row int) []byte
 }
 
 // takes is the signature of a function of one argument. ok is false for a type that it does not take.
@@ -134,6 +138,15 @@ func (s signature) neverNull() signature {
 	s.ofNothing = true
 	return s
 }
+
+func (s signature) joining(join func(*vector.Vector, []byte, int) []byte) signature {
+	s.join = join
+	return s
+}
+
+var listaggSignature = takes(anyText).with(Syntax{Constant: Separator}).joining(appendText)
+
+func appendText(v *vector.Vector, dst []byte, row int) []byte { return append(dst, v.Strs[row]...) }
 
 func same(t types.Type) (types.Type, bool) { return t, true }
 
