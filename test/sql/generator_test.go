@@ -117,6 +117,8 @@ func (g *generator) aggregate(from string) string {
 		return "COUNT(*)"
 	case 1:
 		return call + " FILTER (WHERE " + g.condition(from) + ")"
+	case 2:
+		return dialects("PERCENTILE(", "QUANTILE_CONT(") + from + ".b * 4, 0.25)" // a whole number
 	default:
 		return call
 	}
@@ -188,7 +190,12 @@ func (g *generator) relation(depth int) string {
 		// Equal rows have equal results only as a multiset, which is what is compared.
 		call := g.one(g.aggregate(l), "LAG(b)", "LEAD(b, 2)", "RANK()", "DENSE_RANK()", "ROW_NUMBER()", "NTILE(3)")
 		window := fmt.Sprintf("%s OVER (%sORDER BY %s%s)", call, g.one("", "PARTITION BY a "), g.totalOrder(l),
-			g.one("", " ROWS BETWEEN 2 PRECEDING AND 1 FOLLOWING"))
+			g.one("", " ROWS BETWEEN 2 PRECEDING AND 1 FOLLOWING", " ROWS BETWEEN 1 FOLLOWING AND UNBOUNDED FOLLOWING"))
+		if g.IntN(3) == 0 {
+			window = fmt.Sprintf("%s OVER (%s%s)", g.aggregate(l), g.one("", "PARTITION BY s "), g.one(
+				"ORDER BY b DESC NULLS FIRST RANGE BETWEEN 1 PRECEDING AND 2 FOLLOWING", "ORDER BY b NULLS LAST",
+				"ORDER BY b ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING"))
+		}
 		return fmt.Sprintf("SELECT %s FROM %s", items("a", window, "s"), from)
 	default:
 		return g.timed()

@@ -13,7 +13,7 @@ import (
 const maxLocalGroups = 1 << 17
 
 // Hashes reports whether an aggregation has accumulators of a fixed size that can be merged. It then runs as a
-// LocalAggregate and a GlobalAggregate, and otherwise as a SortAggregate.
+// LocalAggregate and a GlobalAggregate, and otherwise sorts its input.
 func Hashes(op logical.Aggregate) bool {
 	return !slices.ContainsFunc(op.Calls, func(c aggregate.Call) bool { return !c.HasColumn() })
 }
@@ -28,22 +28,66 @@ func PartialTypes(n *logical.Node) []types.Type {
 	return all
 }
 
+// accumulators are those of one call for many groups.
+type accumulators struct {
+	aggregate.Column
+	call     *aggregate.Call
+	selected []int32
+}
+
+func newAccumulators(c *aggregate.Call) *accumulators {
+	return &accumulators{Column: c.NewColumn(), call: c}
+}
+
+// add adds each row to its group. A row that the call ignores goes to the spare group after the others.
+func (a *accumulators) add(b *vector.Batch, groups []int32, spare int) {
+	var arg *vector.Vector
+	for _, column := range slices.Backward(a.call.Args) {
+		if arg = &b.Columns[column]; !a.call.KeepNulls {
+			groups = a.ignore(groups, arg.Nulls, int32(spare))
+		}
+	}
+	if a.call.Filter >= 0 {
+		filter := &b.Columns[a.call.Filter]
+		a.selected = sized(a.selected, len(groups))
+		for i, holds := range filter.Ints[:len(groups)] {
+			a.selected[i] = choose(holds == 0, int32(spare), groups[i])
+		}
+		groups = a.ignore(a.selected, filter.Nulls, int32(spare))
+	}
+	a.Add(groups, arg)
+}
+
+func (a *accumulators) ignore(groups []int32, nulls []bool, spare int32) []int32 {
+	if len(nulls) == 0 {
+		return groups
+	}
+	a.selected = sized(a.selected, len(groups))
+	for i, isNull := range nulls {
+		a.selected[i] = choose(isNull, spare, groups[i])
+	}
+	return a.selected
+}
+
+// choose needs no branch, which could not be predicted.
+func choose(first bool, a, b int32) int32 { return b ^ (a^b)&-int32(bit(first)) }
+
 // groups is a hash table of keys and their accumulators.
 type groups struct {
 	hasher
 	keys         *table
 	index        *index
-	accumulators []aggregate.Column
+	accumulators []*accumulators
 	memory       reservation
 	store        func(rows []int32)
 }
 
-func newGroups(task *Task, n *logical.Node, keys []int) *groups {
-	g := &groups{hasher: hasher{columns: keys}, keys: newTable(n.Types()[:len(keys)])}
+// newGroups returns the groups of rows that have some types.
+func newGroups(task *Task, of []types.Type, keys []int, calls []aggregate.Call) *groups {
+	g := &groups{hasher: hasher{columns: keys}, keys: newTable(typesAt(of, keys))}
 	g.index, g.memory.account = newIndex(g.keys, logical.Range(0, len(keys))), task.Memory
-	calls := n.Op.(logical.Aggregate).Calls
 	for i := range calls {
-		g.accumulators = append(g.accumulators, calls[i].NewColumn())
+		g.accumulators = append(g.accumulators, newAccumulators(&calls[i]))
 	}
 	g.store = func(rows []int32) {
 		for k, v := range g.hasher.keys {
@@ -80,18 +124,50 @@ func (g *groups) insert(b *vector.Batch) []int32 {
 	return rows
 }
 
+// reset removes all groups and keeps the memory, which overwrites the strings of the keys.
+func (g *groups) reset() {
+	g.keys.reset()
+	clear(g.index.slots)
+	g.index.count = 0
+	for _, a := range g.accumulators {
+		a.Reset()
+	}
+}
+
+// bypass lets rows pass the table of a step before an exchange, for longer each time that it did not reduce its input.
+type bypass struct {
+	seen       int // rows in the table
+	left, next int // rows that pass
+}
+
+// judge is called when the table is full, and emits so many rows.
+func (p *bypass) judge(emitted int) {
+	if p.seen < emitted*3/2 {
+		p.next = 2*p.next + 4*p.seen
+		p.left = p.next
+	}
+	p.seen = 0
+}
+
+// passes counts some rows, and reports whether they pass.
+func (p *bypass) passes(rows int) bool {
+	if p.left > 0 {
+		p.left -= rows
+		return true
+	}
+	p.seen += rows
+	return false
+}
+
 // LocalAggregate aggregates the rows of one subtask before their exchange. It emits its table whenever that is full.
 type LocalAggregate struct {
 	task   *Task
 	node   *logical.Node
 	op     logical.Aggregate
 	groups *groups
-	seen   int // rows in the table
-	// bypass is the number of rows that still pass as groups of their own, because the table did not reduce its input.
-	bypass, nextBypass int
+	bypass bypass // rows pass as groups of their own
 
 	all       counting
-	selected  []int32
 	out, view vector.Batch
 }
 
@@ -99,25 +175,22 @@ type LocalAggregate struct {
 func NewLocalAggregate(task *Task, n *logical.Node) *LocalAggregate {
 	op := n.Op.(logical.Aggregate)
 	return &LocalAggregate{
-		task: task, node: n, op: op, groups: newGroups(task, n, op.Keys), out: *vector.NewBatch(PartialTypes(n)),
+		task: task, node: n, op: op, groups: newGroups(task, n.Inputs[0].Types(), op.Keys, op.Calls),
+		out: *vector.NewBatch(PartialTypes(n)),
 	}
 }
 
 // Add implements Operator.
 func (a *LocalAggregate) Add(b *vector.Batch) {
 	if len(a.op.Keys) > 0 && (a.groups.keys.len >= maxLocalGroups || !a.groups.hasRoom(b.Len)) {
-		if a.seen < a.groups.keys.len*3/2 {
-			a.nextBypass = 2*a.nextBypass + 4*a.seen
-			a.bypass = a.nextBypass
-		}
+		a.bypass.judge(a.groups.keys.len)
 		a.flush()
 	}
-	if a.bypass <= 0 {
-		a.seen += b.Len
-		a.accumulate(b, a.groups.insert(b), a.groups.keys.len)
+	if !a.bypass.passes(b.Len) {
+		groups := a.groups.insert(b)
+		a.accumulate(b, groups, a.groups.keys.len)
 		return
 	}
-	a.bypass -= b.Len
 	for _, accumulators := range a.groups.accumulators {
 		accumulators.Grow(b.Len)
 	}
@@ -133,36 +206,9 @@ func (a *LocalAggregate) Add(b *vector.Batch) {
 	}
 }
 
-// accumulate adds each row to its group. A row that a call ignores goes to the spare group after the others.
 func (a *LocalAggregate) accumulate(b *vector.Batch, groups []int32, spare int) {
-	for i := range a.op.Calls {
-		c := &a.op.Calls[i]
-		selected := groups
-		if c.Filter >= 0 || slices.ContainsFunc(c.Args, func(arg int) bool { return len(b.Columns[arg].Nulls) > 0 }) {
-			a.selected = append(a.selected[:0], groups...)
-			selected = a.selected
-			ignore(c, b, selected, int32(spare))
-		}
-		var arg *vector.Vector
-		if len(c.Args) > 0 {
-			arg = &b.Columns[c.Args[0]]
-		}
-		a.groups.accumulators[i].Add(selected, arg)
-	}
-}
-
-func ignore(c *aggregate.Call, b *vector.Batch, groups []int32, spare int32) {
-	for _, arg := range c.Args {
-		for row, isNull := range b.Columns[arg].Nulls {
-			if isNull {
-				groups[row] = spare
-			}
-		}
-	}
-	for row := 0; c.Filter >= 0 && row < len(groups); row++ {
-		if !b.Columns[c.Filter].IsTrue(row) {
-			groups[row] = spare
-		}
+	for _, accumulators := range a.groups.accumulators {
+		accumulators.add(b, groups, spare)
 	}
 }
 
@@ -181,13 +227,7 @@ func (a *LocalAggregate) flush() {
 		a.partials(int(rows[0]), int(rows[0])+len(rows))
 		a.task.Emit(&a.out)
 	})
-	// The exchange has copied the strings, so the memory can be used again.
-	g.keys.reset()
-	clear(g.index.slots)
-	g.index.count, a.seen = 0, 0
-	for _, accumulators := range g.accumulators {
-		accumulators.Reset()
-	}
+	g.reset() // the exchange has copied the strings
 }
 
 // Finish implements Operator.
@@ -210,7 +250,8 @@ type GlobalAggregate struct {
 // NewGlobalAggregate returns the second step of an aggregation that Hashes.
 func NewGlobalAggregate(task *Task, n *logical.Node) *GlobalAggregate {
 	op := n.Op.(logical.Aggregate)
-	return &GlobalAggregate{task: task, node: n, op: op, groups: newGroups(task, n, logical.Range(0, len(op.Keys)))}
+	groups := newGroups(task, n.Types(), logical.Range(0, len(op.Keys)), op.Calls)
+	return &GlobalAggregate{task: task, node: n, op: op, groups: groups}
 }
 
 // Add implements Operator.

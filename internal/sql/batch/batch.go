@@ -1,6 +1,6 @@
-// Package batch has the operators of SQL in batch mode: hash aggregation, hash join, runtime filters and sorting. They
-// read and emit column batches of inserted rows, keep their data in columns without pointers, and spill to disk when
-// their memory account refuses more. They have no state for checkpoints.
+// Package batch has the operators of SQL in batch mode: aggregation, hash join, runtime filters, sorting and window
+// functions. They read and emit column batches of inserted rows, keep their data in columns without pointers, and spill
+// to disk when their memory account refuses more. They have no state for checkpoints.
 //
 // An operator belongs to the goroutine of its task. Package exec connects it.
 package batch
@@ -11,6 +11,7 @@ import (
 	"github.com/flink-go/flink-go/internal/engine/spill"
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/expr"
+	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
@@ -92,6 +93,13 @@ func bit(b bool) int {
 		return 1
 	}
 	return 0
+}
+
+func typesAt(of []types.Type, columns []int) (picked []types.Type) {
+	for _, c := range columns {
+		picked = append(picked, of[c])
+	}
+	return picked
 }
 
 // columnsAt sets dst to some columns of a batch.

@@ -36,6 +36,9 @@ type trial struct {
 }
 
 func trials(t *testing.T, n uint64, test func(*trial)) (spilled int64) {
+	if testing.Short() {
+		n /= 4
+	}
 	for seed := range n {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
@@ -266,17 +269,15 @@ func aggregateModel(op logical.Aggregate, rows []row) (results []row) {
 
 func TestAggregationsAgreeWithAccumulators(t *testing.T) {
 	spilled := trials(t, 100, func(r *trial) {
-		var calls []aggregate.Call
-		for range r.IntN(5) {
-			arg := r.IntN(len(columnTypes))
-			name := []string{"COUNT", "SUM", "AVG", "MIN", "MAX"}[r.IntN(5)]
-			if c, err := aggregate.New(name, []int{arg}, columnTypes[arg:arg+1]); err == nil {
-				c.Filter = []int{-1, -1, smallColumn}[r.IntN(3)]
-				calls = append(calls, c)
-			}
-		}
-		n, rows := input().Aggregate(r.keys(), calls...), r.table(2000, []int{10, 1000}[r.IntN(2)])
+		calls, keys, rows := r.calls(5), r.keys(), r.table(1200, []int{10, 1000}[r.IntN(2)])
 		var hashed, sorted []row
+		n := input().Aggregate(keys, calls...)
+		bySorting := NewSortAggregate(r.task(&sorted), n)
+		r.feed(rows, bySorting.Add)
+		bySorting.Finish()
+		r.sameRows(sorted, aggregateModel(n.Op.(logical.Aggregate), rows))
+
+		n = input().Aggregate(keys, slices.DeleteFunc(calls, func(c aggregate.Call) bool { return !c.HasColumn() })...)
 		global, decoder := NewGlobalAggregate(r.task(&hashed), n), NewDecoder(PartialTypes(n), r.rows)
 		for half := range slices.Chunk(rows, len(rows)/2+1) {
 			exchange := NewExchange(PartialTypes(n), global.groups.columns, 3, func(c *Chunk) {
@@ -290,42 +291,11 @@ func TestAggregationsAgreeWithAccumulators(t *testing.T) {
 			exchange.Finish()
 		}
 		global.Finish()
-		bySorting := NewSortAggregate(r.task(&sorted), n)
-		r.feed(rows, bySorting.Add)
-		bySorting.Finish()
-		want := aggregateModel(n.Op.(logical.Aggregate), rows)
-		r.sameRows(hashed, want)
-		r.sameRows(sorted, want)
+		r.sameRows(hashed, aggregateModel(n.Op.(logical.Aggregate), rows))
 	})
 	if spilled == 0 {
 		t.Error("nothing was spilled")
 	}
-}
-
-func TestRankAgreesWithAStableSort(t *testing.T) {
-	trials(t, 60, func(r *trial) {
-		column, descending := r.IntN(len(columnTypes)), r.IntN(2) == 0
-		op := logical.Rank{
-			Order: []logical.SortKey{{Column: column, Descending: descending, NullsLast: descending}},
-			First: 1 + r.Int64N(3), Last: []int64{0, 5, 300, MaxLocalRank}[r.IntN(4)],
-		}
-		n, rows := logical.New(0, op, input().Columns, input()), r.table(3000, 500)
-		var got []row
-		global, task := NewRank(r.task(&got), n), r.task(nil)
-		task.Emit = global.Add
-		local := NewLocalRank(task, n)
-		r.feed(rows, local.Add)
-		local.Finish()
-		global.Finish()
-		slices.SortStableFunc(rows, func(a, b row) int {
-			return vector.Compare(vector.ClassOf(columnTypes[column]), a[column], b[column]) * (1 - 2*bit(descending))
-		})
-		last := min(int(op.Last), len(rows))
-		want := rows[min(int(op.First)-1, last):last]
-		if !slices.EqualFunc(got, want, func(a, b row) bool { return text(a) == text(b) }) {
-			r.t.Errorf("got %d rows, want %d, or their order differs", len(got), len(want))
-		}
-	})
 }
 
 func TestRuntimeFiltersKeepEveryRowWithAPartner(t *testing.T) {

@@ -1,38 +1,42 @@
-package streaming
+package batch
 
 import (
 	"fmt"
 	"runtime/debug"
 	"runtime/metrics"
 
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/sql/vector"
 	"github.com/flink-go/flink-go/internal/sys/proc"
 )
 
-// partitionMemory watches the partition of OVER that a batch job holds, which cannot spill. It fails the job before the
+// heapWatch watches the accumulators that keep the values of a frame, which cannot spill. It fails the job before the
 // kernel kills the worker, which would say nothing of the cause and be tried again.
-type partitionMemory struct{ bytes, checked int64 }
+type heapWatch struct{ checked int64 }
 
 const (
-	entryBytes  = 48 // besides its text, with the spare capacity of a slice
+	valueBytes  = 48 // besides its text
 	checkedStep = 1 << 20
 )
 
-// add counts a row. A partition is too large if it takes a good part of the memory, and little else is left.
-func (m *partitionMemory) add(e entry) error {
-	if m.bytes += entryBytes + int64(len(e.Packed)); m.bytes < m.checked+checkedStep {
+// check takes a frame of so many rows like those of a batch. It is too large if it may take a good part of the memory,
+// and little else is left.
+func (w *heapWatch) check(rows int, like *vector.Batch) error {
+	bytes := int64(rows) * int64(valueBytes+textBytes(like)/max(like.Len, 1))
+	if w.checked = min(w.checked, bytes); bytes < w.checked+checkedStep {
 		return nil
 	}
-	m.checked = m.bytes
+	w.checked = bytes
 	limit := debug.SetMemoryLimit(-1)
 	if machine, _ := proc.MachineMemory(); machine > 0 {
 		limit = min(limit, machine/2) // without a limit, garbage takes as much again
 	}
-	if m.bytes < limit/8 || max(m.bytes, liveHeap()) < limit/4*3 {
+	if bytes < limit/8 || liveHeap() < limit/4*3 {
 		return nil
 	}
-	return fmt.Errorf("a partition of OVER has more than %d MiB of rows, and must fit into the memory of %d MiB: "+
-		"add keys to PARTITION BY, select fewer columns, or raise taskmanager.memory.process.size (embedded: GOMEMLIMIT)",
-		m.bytes>>20, limit>>20)
+	return stream.Permanent(fmt.Errorf("DISTINCT, PERCENTILE and collecting aggregates keep the values of a frame, which "+
+		"has more than %d rows, and must fit into the memory of %d MiB: add keys to PARTITION BY, or raise "+
+		"taskmanager.memory.process.size (embedded: GOMEMLIMIT)", rows, limit>>20))
 }
 
 func liveHeap() int64 {

@@ -1,265 +1,223 @@
 package batch
 
 import (
-	"bytes"
-	"encoding/binary"
+	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/flink-go/flink-go/internal/engine/spill"
-	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/logical"
+	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
-	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
-// MaxLocalRank is the greatest limit for which a LocalRank keeps the best rows, which it does outside the budget.
-const MaxLocalRank = 10000
+const (
+	// A merge reads at most mergeWidth runs, and holds one piece of each.
+	mergeWidth    = 64
+	maxPieceBytes = 64 << 10
+)
 
-func appendKeys(dst []byte, b *vector.Batch, row int, keys []int) []byte {
-	for _, c := range keys {
-		dst = b.Columns[c].PackKey(dst, row)
-	}
-	return dst
-}
-
-func appendOrder(dst []byte, b *vector.Batch, row int, order []logical.SortKey) []byte {
-	for _, k := range order {
-		v := &b.Columns[k.Column]
-		dst = vector.AppendSortKey(dst, v.Class, v.Get(row), k.Descending, k.NullsLast)
-	}
-	return dst
-}
-
-// output collects rows into batches.
-type output struct {
-	task *Task
-	*vector.Batch
-	text []byte // holds the rows that have strings; it is never overwritten
-}
-
-// keep returns a string with the bytes of a row that is about to be overwritten.
-func (o *output) keep(row []byte) string {
-	const slab = 32 << 10
-	if len(row) > cap(o.text)-len(o.text) {
-		o.text = make([]byte, 0, max(len(row), slab))
-	}
-	o.text = append(o.text, row...)
-	return rawmem.String(o.text[len(o.text)-len(row):])
-}
-
-func (o *output) endRow() {
-	if o.Len++; o.Len >= o.task.BatchRows {
-		o.flush()
-	}
-}
-
-func (o *output) flush() {
-	o.task.Emit(o.Batch)
-	o.Reset()
-}
-
-// SortedGroups sorts rows by their keys and then by an order, on disk if need be. Equal rows stay in their order.
-type SortedGroups struct {
+// sorter is a stable external merge sort. Without an order it only holds the rows.
+type sorter struct {
 	task   *Task
-	sorter *spill.Sorter
-	keys   []int
+	types  []types.Type
 	order  []logical.SortKey
-	// latestFirst reverses the order of equal rows.
-	latestFirst bool
-	count       uint64
-	key, row    []byte
+	rows   *segments // that are in no run
+	memory reservation
+	file   *spill.File
+	runs   []*run
 }
 
-// NewSortedGroups returns an empty sorter.
-func NewSortedGroups(task *Task, keys []int, order []logical.SortKey) *SortedGroups {
-	return &SortedGroups{task: task, sorter: spill.NewSorter(task.Memory), keys: keys, order: order}
+// grouped returns an order in which rows with equal keys are adjacent, and follow another order among themselves.
+func grouped(keys []int, order ...logical.SortKey) (all []logical.SortKey) {
+	for _, key := range keys {
+		all = append(all, logical.SortKey{Column: key})
+	}
+	return append(all, order...)
 }
 
-// Add takes the rows of a batch.
-func (s *SortedGroups) Add(b *vector.Batch) {
-	for i := range b.Len {
-		s.key = appendKeys(s.key[:0], b, i, s.keys)
-		s.row = b.PackRow(binary.AppendUvarint(s.row[:0], uint64(len(s.key))), i)
-		s.key = appendOrder(s.key, b, i, s.order)
-		if s.latestFirst {
-			s.count++
-			s.key = binary.BigEndian.AppendUint64(s.key, ^s.count)
-		}
-		if err := s.sorter.Add(s.key, s.row); err != nil {
-			s.task.Check(err)
-		}
+func newSorter(task *Task, of []types.Type, order []logical.SortKey) *sorter {
+	return &sorter{task: task, types: of, order: order, rows: newSegments(of), memory: reservation{account: task.Memory}}
+}
+
+func (s *sorter) add(b *vector.Batch) {
+	s.rows.addAll(b)
+	bytes := s.rows.size() + int64(s.rows.len*min(len(s.order), 1))*sortBytes
+	if s.rows.len >= maxTableRows || !s.memory.resize(bytes) {
+		s.spill()
 	}
 }
 
-// Each calls f with the packed keys and values of each row, and its number among those of its keys, counted from 1.
-// They are valid during the call. It stops if f returns false.
-func (s *SortedGroups) Each(f func(keys, row []byte, number int64) bool) {
-	rows, err := s.sorter.Sort()
+// inMemory sorts the rows that are in no run, and hands them over.
+func (s *sorter) inMemory() *sorted {
+	all := &sorted{task: s.task, types: s.types, len: s.rows.len, rows: s.rows}
+	if len(s.order) > 0 {
+		all.order = sortRows(s.rows, s.order)
+	}
+	s.rows = newSegments(s.types)
+	return all
+}
+
+func (s *sorter) spill() {
+	if s.file == nil {
+		s.file = s.newFile()
+	}
+	if len(s.order) > 0 || len(s.runs) == 0 {
+		s.runs = append(s.runs, &run{file: s.file})
+	}
+	s.inMemory().each(s.writer(s.runs[len(s.runs)-1]))
+	s.memory.resize(0)
+}
+
+func (s *sorter) newFile() *spill.File {
+	file, err := s.task.Memory.NewFile()
 	s.task.Check(err)
-	var number int64
-	for s.key = s.key[:0]; rows.Next(); {
-		length, n := binary.Uvarint(rows.Value())
-		if keys := rows.Key()[:length]; !bytes.Equal(keys, s.key) {
-			s.key, number = append(s.key[:0], keys...), 0
-		}
-		if number++; !f(s.key, rows.Value()[n:], number) {
-			break
-		}
-	}
-	s.task.Check(rows.Err())
+	return file
 }
 
-// Rank is ORDER BY, LIMIT, Top-N and deduplication.
-type Rank struct {
-	*SortedGroups
-	node *logical.Node
-}
-
-// NewRank returns the operator of a logical.Rank.
-func NewRank(task *Task, n *logical.Node) Rank {
-	op := n.Op.(logical.Rank)
-	r := Rank{NewSortedGroups(task, op.Keys, op.Order), n}
-	r.latestFirst = op.ByTime && op.Order[0].Descending
-	return r
-}
-
-// Finish implements Operator.
-func (r Rank) Finish() {
-	op, out := r.node.Op.(logical.Rank), output{task: r.task, Batch: vector.NewBatch(r.node.Types())}
-	width, copies := len(r.node.Inputs[0].Columns), hasStrings(r.node.Types())
-	r.Each(func(_, row []byte, number int64) bool {
-		if number < op.First || number > op.Last {
-			return number < op.First || len(op.Keys) > 0
-		}
-		packed := rawmem.String(row)
-		if copies {
-			packed = out.keep(row)
-		}
-		vector.UnpackInto(out.Columns[:width], packed)
-		if op.Numbered {
-			out.Columns[width].AppendInt(number)
-		}
-		out.endRow()
-		return true
-	})
-	out.flush()
-}
-
-// LocalRank keeps the first rows of one subtask before the exchange of a Rank without keys.
-type LocalRank struct {
-	out   output
-	op    logical.Rank
-	best  []rankedRow
-	worst []byte // the sort key from which no row can be among the first; nil until there are enough
-	key   []byte
-}
-
-type rankedRow struct{ key, row string }
-
-// NewLocalRank returns the step before the exchange of a Rank whose Last is at most MaxLocalRank.
-func NewLocalRank(task *Task, n *logical.Node) *LocalRank {
-	return &LocalRank{out: output{task: task, Batch: vector.NewBatch(n.Inputs[0].Types())}, op: n.Op.(logical.Rank)}
-}
-
-// Add implements Operator.
-func (r *LocalRank) Add(b *vector.Batch) {
-	for i := 0; i < b.Len && r.op.Last > 0; i++ {
-		if r.key = appendOrder(r.key[:0], b, i, r.op.Order); r.worst != nil && bytes.Compare(r.key, r.worst) >= 0 {
-			continue
-		}
-		length := len(r.key)
-		r.key = b.PackRow(r.key, i)
-		both := string(r.key)
-		if r.best = append(r.best, rankedRow{both[:length], both[length:]}); len(r.best) >= 2*int(r.op.Last) {
-			r.truncate()
-			r.worst = append([]byte{}, r.best[len(r.best)-1].key...)
+// writer returns a function that appends batches to a run.
+func (s *sorter) writer(r *run) (write func(*vector.Batch)) {
+	piece := newTable(s.types)
+	var chunk []byte
+	return func(b *vector.Batch) {
+		pieces := 1 + (8*b.Len*len(b.Columns)+textBytes(b))/maxPieceBytes
+		for rows := range slices.Chunk(piece.all.upTo(b.Len), max(b.Len/pieces, 1)) {
+			piece.reset()
+			piece.add(b, rows)
+			chunk = piece.encode(chunk[:0])
+			block, err := r.file.Write(chunk)
+			s.task.Check(err)
+			r.blocks, r.ends = append(r.blocks, block), append(r.ends, r.len()+len(rows))
 		}
 	}
 }
 
-func (r *LocalRank) truncate() {
-	slices.SortStableFunc(r.best, func(a, b rankedRow) int { return strings.Compare(a.key, b.key) })
-	r.best = r.best[:min(len(r.best), int(r.op.Last))]
-}
-
-// Finish implements Operator.
-func (r *LocalRank) Finish() {
-	r.truncate()
-	for _, ranked := range r.best {
-		vector.UnpackInto(r.out.Columns, ranked.row)
-		r.out.endRow()
+// mergeDownTo leaves at most so many runs, with all rows. Each pass has its own file, so the disk holds two copies.
+func (s *sorter) mergeDownTo(runs int) {
+	if s.rows.len > 0 {
+		s.spill()
 	}
-	r.out.flush()
-}
-
-// SortAggregate computes any aggregate functions. It sorts its input, and so holds the accumulators of only one group.
-type SortAggregate struct {
-	sorted       *SortedGroups
-	op           logical.Aggregate
-	out          output
-	accumulators []aggregate.Accumulator
-	fields       []string
-	row          []byte
-}
-
-// NewSortAggregate returns the operator of a logical.Aggregate.
-func NewSortAggregate(task *Task, n *logical.Node) *SortAggregate {
-	op := n.Op.(logical.Aggregate)
-	return &SortAggregate{
-		sorted: NewSortedGroups(task, op.Keys, nil), op: op, out: output{task: task, Batch: vector.NewBatch(n.Types())},
-		accumulators: make([]aggregate.Accumulator, len(op.Calls)), fields: make([]string, len(n.Inputs[0].Columns)),
+	for len(s.runs) > runs {
+		file, merged := s.newFile(), []*run(nil)
+		for group := range slices.Chunk(s.runs, mergeWidth) {
+			merged = append(merged, &run{file: file})
+			s.merge(group, s.writer(merged[len(merged)-1]))
+		}
+		s.task.Check(s.file.Close())
+		s.file, s.runs = file, merged
 	}
 }
 
-// Add implements Operator.
-func (a *SortAggregate) Add(b *vector.Batch) {
-	if len(a.op.Keys) > 0 {
-		a.sorted.Add(b)
+// each calls f with all rows in order.
+func (s *sorter) each(f func(*vector.Batch)) {
+	if len(s.runs) == 0 {
+		s.inMemory().each(f)
 		return
 	}
-	for i := range b.Len {
-		a.row = b.PackRow(a.row[:0], i)
-		a.accumulate(a.row)
-	}
+	s.mergeDownTo(mergeWidth)
+	s.merge(s.runs, f)
 }
 
-func (a *SortAggregate) accumulate(row []byte) {
-	rest := rawmem.String(row) // the functions copy what they keep
-	for i := range a.fields {
-		a.fields[i], rest = vector.Cut(rest)
+// finish returns all rows in order.
+func (s *sorter) finish() *sorted {
+	if len(s.runs) == 0 {
+		return s.inMemory()
 	}
-	for i := range a.op.Calls {
-		a.op.Calls[i].Add(&a.accumulators[i], a.fields, 1)
-	}
+	s.mergeDownTo(1)
+	return s.onDisk(s.runs[0])
 }
 
-// Finish implements Operator.
-func (a *SortAggregate) Finish() {
-	open := len(a.op.Keys) == 0 // there is a result even for no rows
-	a.sorted.Each(func(keys, row []byte, number int64) bool {
-		if number == 1 {
-			if open {
-				a.endGroup()
-			}
-			open = true
-			vector.UnpackInto(a.out.Columns[:len(a.op.Keys)], a.out.keep(keys))
+func (s *sorter) onDisk(r *run) *sorted {
+	return &sorted{task: s.task, types: s.types, len: r.len(), run: r}
+}
+
+// merge calls f with the rows of some runs in order. The current piece of each is the segment with its number.
+func (s *sorter) merge(runs []*run, f func(*vector.Batch)) {
+	s.memory.force(int64(len(runs)) * 3 * maxPieceBytes) // as a chunk, a batch and a segment
+	pieces, out := newSegments(s.types), vector.NewBatch(s.types)
+	cursors, words := make([]*cursor, len(runs)), make([][]uint64, len(runs))
+	load := func(i int) rankedRow {
+		cursors[i].seek(cursors[i].to)
+		pieces.replace(i, &cursors[i].Batch)
+		words[i] = leadingWords(words[i], &cursors[i].Batch, s.order)
+		return rankedRow{words[i][0], int32(i << segmentBits)}
+	}
+	heads, order := make([]rankedRow, 0, len(runs)), rowOrder{rows: pieces, keys: s.order}
+	for i, r := range runs {
+		cursors[i] = s.onDisk(r).cursor(nil)
+		heads = order.push(heads, load(i))
+	}
+	var rows []int32
+	for len(heads) > 0 {
+		row := heads[0].row
+		i, next := int(row>>segmentBits), int(row&inSegment)+1
+		c := cursors[i]
+		if rows = append(rows, row); next == c.Len || len(rows) == s.task.BatchRows {
+			pieces.gather(out, rows)
+			f(out)
+			rows = rows[:0]
 		}
-		a.accumulate(row)
-		return true
-	})
-	if open {
-		a.endGroup()
+		switch {
+		case next < c.Len:
+			order.replaceTop(heads, rankedRow{words[i][next], row + 1})
+		case c.to < c.of.len:
+			order.replaceTop(heads, load(i))
+		default:
+			last := heads[len(heads)-1]
+			heads = heads[:len(heads)-1]
+			order.replaceTop(heads, last)
+		}
 	}
-	a.out.flush()
+	s.memory.resize(0)
 }
 
-func (a *SortAggregate) endGroup() {
-	for i := range a.op.Calls {
-		c := &a.op.Calls[i]
-		v, err := c.Result(&a.accumulators[i])
-		a.out.Columns[len(a.op.Keys)+i].Append(a.out.task.Result(c, v, err))
+// rankedRow is a row of some segments, with its leading word.
+type rankedRow struct {
+	word uint64
+	row  int32
+}
+
+// rowOrder keeps binary heaps of rows. Of equal rows, the one with the lower number comes first.
+type rowOrder struct {
+	rows *segments
+	keys []logical.SortKey
+	// latestFirst reverses the order of equal rows.
+	latestFirst bool
+	// lastOnTop puts the last row on top of a heap, in place of the first.
+	lastOnTop bool
+}
+
+// above reports whether a row belongs nearer to the top than another.
+func (o *rowOrder) above(a, b rankedRow) bool {
+	if a.word != b.word {
+		return a.word < b.word != o.lastOnTop
 	}
-	clear(a.accumulators)
-	a.out.endRow()
+	return o.precedes(a.row, b.row) != o.lastOnTop
+}
+
+func (o *rowOrder) precedes(a, b int32) bool {
+	return cmp.Or(o.rows.compare(o.keys, a, b), cmp.Compare(a, b)*(1-2*bit(o.latestFirst))) < 0
+}
+
+func (o *rowOrder) push(heap []rankedRow, r rankedRow) []rankedRow {
+	i := len(heap)
+	for heap = append(heap, r); i > 0 && o.above(r, heap[(i-1)/2]); i = (i - 1) / 2 {
+		heap[i] = heap[(i-1)/2]
+	}
+	heap[i] = r
+	return heap
+}
+
+// replaceTop does nothing to an empty heap.
+func (o *rowOrder) replaceTop(heap []rankedRow, r rankedRow) {
+	for i := 0; i < len(heap); {
+		child := 2*i + 1
+		if child+1 < len(heap) && o.above(heap[child+1], heap[child]) {
+			child++
+		}
+		if child >= len(heap) || !o.above(heap[child], r) {
+			heap[i] = r
+			return
+		}
+		heap[i], i = heap[child], child
+	}
 }

@@ -115,7 +115,7 @@ func belowFilters(n *Node) (below *Node, columns, conditions []*expr.Expr) {
 	return n, n.Refs(), nil
 }
 
-// numberBySorting computes ROW_NUMBER with a Rank, which unlike Over need not hold a whole partition in memory.
+// numberBySorting computes ROW_NUMBER with a Rank, which emits its rows as it merges them.
 func numberBySorting(n *Node) *Node {
 	op, ok := n.Op.(Over)
 	if !ok || len(op.Calls) != 1 || op.Calls[0].Name != "ROW_NUMBER" {

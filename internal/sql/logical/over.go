@@ -66,6 +66,15 @@ type OverCall struct {
 	N int64
 }
 
+// Tile is NTILE for a row, counted from 0, of a partition of some size.
+func Tile(row, size, tiles int64) int64 {
+	small, large := size/tiles, size%tiles // the first tiles have one more row
+	if inLarge := large * (small + 1); row >= inLarge {
+		return large + (row-inLarge)/small + 1
+	}
+	return row/(small+1) + 1
+}
+
 func (Over) kind() string { return "Over" }
 
 func (op Over) describe(_ *Node, d describer) string {

@@ -67,13 +67,13 @@ func (p *planner) sortAggregate(n *logical.Node, op logical.Aggregate) *Node {
 	})
 }
 
-// sortRank sorts all rows. Before a short LIMIT, each subtask keeps only its own first rows.
+// sortRank sorts all rows. If only few of a key are wanted, each subtask first drops those that it can.
 func (p *planner) sortRank(n *logical.Node, op logical.Rank) *Node {
 	if !p.runsInBatch(n) {
 		return nil
 	}
 	var local *BatchOperator
-	if len(op.Keys) == 0 && op.Last <= batch.MaxLocalRank && !op.ByTime {
+	if batch.RanksLocally(op) {
 		local = &BatchOperator{
 			Name: "LocalRank", Title: "Local" + streaming.Label(n), State: streaming.RankState(n, op),
 			New: func(t *batch.Task) batch.Operator { return batch.NewLocalRank(t, n) },
@@ -81,6 +81,15 @@ func (p *planner) sortRank(n *logical.Node, op logical.Rank) *Node {
 	}
 	return consume(n, "", p.shuffle(n.Inputs[0], op.Keys, local), "all rows", func(t *batch.Task) batch.Operator {
 		return batch.NewRank(t, n)
+	})
+}
+
+func (p *planner) sortWindow(n *logical.Node, op logical.Over) *Node {
+	if !p.runsInBatch(n) {
+		return nil
+	}
+	return consume(n, "", p.shuffle(n.Inputs[0], op.Keys, nil), "all rows", func(t *batch.Task) batch.Operator {
+		return batch.NewWindow(t, n)
 	})
 }
 

@@ -46,6 +46,7 @@ func init() {
 		on("hash-aggregate", (*planner).hashAggregate),
 		on("sort-aggregate", (*planner).sortAggregate),
 		on("sort-rank", (*planner).sortRank),
+		on("sort-window", (*planner).sortWindow),
 		on("hash-join", (*planner).hashJoin),
 
 		on("merge-sessions", (*planner).mergeSessions),
@@ -142,7 +143,7 @@ func (p *planner) revisedOver(n *logical.Node, op logical.Over) *Node {
 }
 
 func (p *planner) over(n *logical.Node, op logical.Over) *Node {
-	return p.keyed(p.keyByKey(streaming.Over(n, op)))
+	return p.keyed(streaming.Over(n, op))
 }
 
 func (p *planner) match(n *logical.Node, op logical.Match) *Node {

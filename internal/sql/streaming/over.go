@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/identity"
@@ -34,7 +33,6 @@ type over struct {
 	store   *ordered.Store[entry]
 	values  *aggregate.Store // nil if the accumulators are no state
 	history int              // rows before the current one that LAG needs
-	memory  partitionMemory
 }
 
 // Over returns the operator of a logical.Over that is not Revised.
@@ -104,13 +102,7 @@ func (o *over) row(_ int, r *keyedRow) {
 	}
 	p, isNew := o.state.ref()
 	if isNew {
-		o.memory = partitionMemory{}
 		p.Accumulators = make([]aggregate.Accumulator, len(o.op.Calls))
-	}
-	if o.Config.Batch && !o.Op.Checkpointing { // one partition after the other
-		if err := o.memory.add(e); err != nil {
-			o.Op.Task.Fail(stream.Permanent(err))
-		}
 	}
 	if o.op.AtEnd {
 		p.Rows = append(p.Rows, e)
@@ -239,11 +231,7 @@ func (o *over) value(p *partition, call, peersTo int) vector.Value {
 	case "CUME_DIST":
 		return vector.Value{Float: float64(peersTo) / float64(size)}
 	case "NTILE":
-		small, large := size/c.N, size%c.N // the first tiles have one more row
-		if inLarge := large * (small + 1); i >= inLarge {
-			return vector.Value{Int: large + (i-inLarge)/small + 1}
-		}
-		return vector.Value{Int: i/(small+1) + 1}
+		return vector.Value{Int: logical.Tile(i, size, c.N)}
 	case "LAG":
 		if other := i - c.N; other >= 0 && other < size {
 			return valueAt(o.rowsOf(p).At(int(other)).row(), c.Args[0])
