@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,7 +20,6 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
-	"github.com/flink-go/flink-go/internal/sql/results"
 	"github.com/flink-go/flink-go/internal/sql/session"
 	"github.com/flink-go/flink-go/internal/sql/shell"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage/all"
@@ -65,7 +63,8 @@ With -m or -t, each query, INSERT or statement set is submitted as a job whose b
 	fl.StringVarP(&f.text, "execute", "e", "", "`statements` to run")
 	fl.StringVarP(&f.init, "init", "i", "", "`path` of a script of definitions and settings, which runs first")
 	fl.StringVar(&f.history, "history", "", "`path` of the shell's history (default: ~/.flink-go-sql-history)")
-	fl.StringVar(&f.format, "format", "", "table (default on a terminal), changelog, csv (default elsewhere) or jsonl")
+	fl.StringVar(&f.format, "format", "",
+		"table (default on a terminal, and fitted to it), full, changelog, csv (default elsewhere) or jsonl")
 	fl.BoolVar(&f.asJSON, "json", false, `print each row as a line such as {"op":"+I","row":["1.50",null]}`)
 	fl.StringVarP(&f.parallelism, "parallelism", "p", "", "default parallelism of operators")
 	fl.StringArrayVar(&f.env, "env", nil, "forward the environment variable `NAME[=value]` to workers; repeatable")
@@ -117,8 +116,8 @@ func (a *app) newSQLClient(f sqlFlags) (*sqlClient, error) {
 	s := &sqlClient{app: a, flags: f, settings: sqlSettings(c, defines)}
 	_, configured := conf.ExecutionTarget.Lookup(c)
 	switch embedded := target == "local" || a.jobmanager == "" && a.target == "" && !configured; {
-	case !slices.Contains([]string{"", "table", "changelog", "csv", "jsonl"}, f.format):
-		return nil, usage("unknown --format %q: want table, changelog, csv or jsonl", f.format)
+	case f.format != "" && !slices.Contains(sqlFormats, f.format):
+		return nil, usage("unknown --format %q: want one of %s", f.format, strings.Join(sqlFormats, ", "))
 	case f.format != "" && f.asJSON:
 		return nil, usage("--json does not go with --format")
 	case embedded && f.detached:
@@ -233,37 +232,10 @@ func (s *sqlClient) shell(ctx context.Context) error {
 			}
 			return err
 		},
-		Vocabulary:  func() sqljob.Vocabulary { return s.last.Vocabulary() },
+		Vocabulary: func() sqljob.Vocabulary { return s.last.Vocabulary() },
+		Topics:     s.cluster.topicNames, SetFormat: s.setFormat,
 		HistoryFile: history, Out: s.out, Err: &tame{Writer: s.err},
 	}).Run(ctx)
-}
-
-// sqlOutput prints the rows of a statement.
-type sqlOutput interface {
-	session.ResultWriter
-	// Incomplete says that the query did not finish.
-	Incomplete()
-}
-
-func (s *sqlClient) output(h session.Header) sqlOutput {
-	terminal, _ := s.out.(*os.File)
-	switch format, onTerminal := s.flags.format, isTerminal(s.out); {
-	case s.flags.asJSON:
-		return results.NewJSON(s.out, h.Columns, h.Zone)
-	case format == "jsonl":
-		return results.NewJSONLines(s.tamed(), h.Columns, h.Updating, h.Zone)
-	case format == "csv", format == "" && !onTerminal:
-		return results.NewCSV(s.tamed(), h.Columns, h.Updating, h.Zone)
-	case format == "changelog" || !h.Updating:
-		return results.NewTable(s.out, h.Columns, h.Updating, h.Zone)
-	case !onTerminal:
-		return results.NewLive(s.out, nil, h.Columns, h.Zone)
-	default:
-		return results.NewLive(s.out, func() (int, int) {
-			width, height, _ := term.GetSize(int(terminal.Fd())) // 0 where it is not known
-			return cmp.Or(width, 80), cmp.Or(height, 24)
-		}, h.Columns, h.Zone)
-	}
 }
 
 func isTerminal(stream any) bool {

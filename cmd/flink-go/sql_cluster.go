@@ -114,6 +114,18 @@ func (c *sqlCluster) topics(ctx context.Context) func(string) (string, error) {
 	}
 }
 
+// topicNames returns those that jobs publish, or none if the cluster does not answer. c may be nil.
+func (c *sqlCluster) topicNames(ctx context.Context) (names []string) {
+	if c == nil {
+		return nil
+	}
+	_, rows, _ := c.command(ctx, sqljob.Command{Kind: sqljob.ShowTopics}) // the next statement reports an error
+	for _, row := range rows {
+		names = append(names, row[0])
+	}
+	return names
+}
+
 // query submits a SELECT and prints its rows. The job does not outlive it.
 func (c *sqlCluster) query(ctx context.Context, f sqlFlags, j *session.Job) error {
 	if err := c.connect(ctx); err != nil {

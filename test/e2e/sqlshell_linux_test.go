@@ -123,8 +123,8 @@ const (
 func (s *terminal) watch() {
 	s.t.Helper()
 	s.press(liveQuery)
-	s.expect(`6 of 20 rows so far[^\n]*\n\x1b\[11A\x1b\[J\+-`)
-	s.ask("\x03", `\x1b\[J(\+[-+]+\n\| +k \| +n \|\n\+[-+]+\n(\| +\d+ \| +\d+ \|\n){20}\+[-+]+\n)`+
+	s.expect(`20 rows \(3 shown\) so far[^\n]*\n\x1b\[10A\x1b\[J┌─`)
+	s.ask("\x03", `\x1b\[J┌[─┬]+┐\n│ +k │ +n │\n│ INT │ BIGINT │\n├[─┼]+┤\n(│ +\d+ │ +\d+ │\n){20}└[─┴]+┘\n`+
 		`20 rows when the query stopped\nCanceled`)
 }
 
@@ -132,13 +132,19 @@ func TestSQLShell(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	s := startShell(t, home)
-	s.ask(endlessTable+"SHOW TABLES;\r", `\| +ticks \|`)
-	s.ask("DESC ti\t;\r", `\| +pad \| STRING`)
+	s.ask(endlessTable+"SHOW TABLES;\r", `│ ticks +│`)
+	s.ask("DESC ti\t;\r", `│ pad +│ STRING`)
 	s.ask("SELECT nope\rFROM ticks; SELECT 'not run';\r", `<input>:1:8: unknown column nope`)
 	s.ask("SELECT 'never\r\x03", `\^C`)
-	s.ask("SELECT 'a;b' || -- why;\r  '\u4e16\u754c' AS x;\r", `\| a;b\x{4e16}\x{754c} \|\n\+-{9}\+\n1 row`)
+	s.ask("SELECT 'a;b' || -- why;\r  '\u4e16\u754c' AS x;\r", `│ a;b\x{4e16}\x{754c} +│\n└─+┘\n1 row`)
+	numbers := "n\n" + strings.Repeat("7\n", 50)
+	if err := os.WriteFile(filepath.Join(home, "numbers.csv"), []byte(numbers), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.ask("SELECT * FROM 'nu\t;\r", `50 rows \(10 shown\)\nTo see everything, enter FORMAT full`)
+	s.ask("format full\rSELECT * FROM 'numbers.csv'; FORMAT table;\r", `(\| 7 \|\n){50}\+-+\+\n50 rows`)
 	s.watch()
-	s.ask("CREATE TABLE s (a INT) WITH ('connector' = 'jdbc', 'password' = 'hunter2'); SELECT 6 * 7;\r", `\| +42 \|`)
+	s.ask("CREATE TABLE s (a INT) WITH ('connector' = 'jdbc', 'password' = 'hunter2'); SELECT 6 * 7;\r", `│ +42 │`)
 	s.quit("quit\r")
 
 	history, err := os.ReadFile(filepath.Join(home, ".flink-go-sql-history"))
@@ -147,7 +153,7 @@ func TestSQLShell(t *testing.T) {
 		t.Errorf("%v; the history is:\n%s", err, text)
 	}
 	s = startShell(t, home)
-	s.ask("\x1b[A\x1b[D0\r", `\| +420 \|`) // up, left
+	s.ask("\x1b[A\x1b[D0\r", `│ +420 │`) // up, left
 	s.quit("\x04")
 }
 
@@ -155,13 +161,13 @@ func TestSQLShellOnACluster(t *testing.T) {
 	t.Parallel()
 	c := startSessionWith(t, 2, "")
 	s := startShell(t, c.dir, "-m", c.rest)
-	s.ask(endlessTable+"SELECT 6 * 7;\r", `\| +42 \|`)
+	s.ask(endlessTable+"SELECT 6 * 7;\r", `│ +42 │`)
 	s.watch()
 	c.awaitFreeSlots(2)
 
 	// A query whose job starts again must not go on as if nothing had happened.
 	s.press("SELECT k FROM ticks;\r")
-	s.expect(`\| +\d+ \|\n`)
+	s.expect(`│ +\d+ │\n`)
 	var jobs struct{ Jobs []struct{ ID, Status string } }
 	if err := c.read("/jobs", &jobs); err != nil {
 		t.Fatal(err)
@@ -174,13 +180,14 @@ func TestSQLShellOnACluster(t *testing.T) {
 	s.ask("", `has restarted, and would repeat or lose rows`)
 	c.awaitFreeSlots(2)
 
+	s.ask("SHOW JOBS;\r", `│ SELECT k FROM ticks +│`)
 	s.ask("CREATE TABLE nowhere (k INT) WITH ('connector' = 'blackhole'); SHOW TABLES;\r", `2 rows`)
-	for _, stop := range [][2]string{{"", `\| +OK \|`}, {" WITH SAVEPOINT WITH DRAIN", `savepoints/savepoint-`}} {
+	for _, stop := range [][2]string{{"", `│ OK +│`}, {" WITH SAVEPOINT WITH DRAIN", `savepoints/savepoint-`}} {
 		c.job = s.ask("INSERT INTO nowhere SELECT k FROM ticks;\r", `JobID ([0-9a-f]{32})`)
 		if err := poll(patience, func() error { _, err := c.lastCheckpoint(); return err }); err != nil {
 			t.Fatal(err)
 		}
-		s.ask("SHOW JOBS;\r", c.job+` \| +insert-into_nowhere \| +RUNNING`)
+		s.ask("SHOW JOBS;\r", c.job+` │ insert-into_nowhere +│ RUNNING`)
 		s.ask("STOP JOB '"+c.job+"'"+stop[0]+";\r", stop[1])
 		c.awaitFreeSlots(2)
 	}

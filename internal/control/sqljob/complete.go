@@ -37,8 +37,14 @@ func (v *Vocabulary) Complete(text string) (from int, candidates []string) {
 		open := strings.LastIndexByte(before, '`')
 		before, prefix = text[:open], text[open+1:]
 	}
+	// The name of a topic often has points or hyphens, and needs quotes that nobody has typed.
+	unquoted := strings.TrimRightFunc(text, func(r rune) bool { return isWordRune(r) || r == '.' || r == '-' })
+	begins := func(t Table) bool { return hasPrefixFold(t.Name, text[len(unquoted):]) }
+	if precedesTable(unquoted) && slices.ContainsFunc(v.Tables, begins) {
+		before, prefix = unquoted, text[len(unquoted):]
+	}
 	add := func(word, spelled string) {
-		if strings.HasPrefix(strings.ToUpper(word), strings.ToUpper(prefix)) && !slices.Contains(candidates, spelled) {
+		if hasPrefixFold(word, prefix) && !slices.Contains(candidates, spelled) {
 			candidates = append(candidates, spelled)
 		}
 	}
@@ -46,7 +52,7 @@ func (v *Vocabulary) Complete(text string) (from int, candidates []string) {
 	qualifier = strings.TrimSuffix(qualifier, "`")
 	qualifier = qualifier[len(strings.TrimRightFunc(qualifier, isWordRune)):]
 	isTable := qualified && slices.ContainsFunc(v.Tables, func(t Table) bool { return t.Name == qualifier })
-	onlyTables := endsWithWord(before, "FROM", "JOIN", "INTO", "TABLE", "DESCRIBE", "DESC")
+	onlyTables := precedesTable(before)
 	for _, t := range v.Tables {
 		if !qualified {
 			add(t.Name, v.quoted(t.Name))
@@ -65,8 +71,12 @@ func (v *Vocabulary) Complete(text string) (from int, candidates []string) {
 	return len(before), candidates
 }
 
-func endsWithWord(text string, words ...string) bool {
-	fields := strings.Fields(text)
+func hasPrefixFold(word, prefix string) bool {
+	return strings.HasPrefix(strings.ToUpper(word), strings.ToUpper(prefix))
+}
+
+func precedesTable(text string) bool {
+	fields, words := strings.Fields(text), []string{"FROM", "JOIN", "INTO", "TABLE", "DESCRIBE", "DESC"}
 	return len(fields) > 0 && slices.Contains(words, strings.ToUpper(fields[len(fields)-1]))
 }
 

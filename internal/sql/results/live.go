@@ -4,30 +4,32 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/mattn/go-runewidth"
-
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
+	"github.com/flink-go/flink-go/internal/sys/clip"
 )
 
 const (
 	redrawTime   = 100 * time.Millisecond
 	maxLiveBytes = 256 << 20
-	liveRowBytes = 100 // besides the values
-	frameLines   = 6   // of a frame that are no rows, with the line of the cursor
+	liveRowBytes = 100     // besides the values
+	maxCellBytes = 8 << 10 // more than any terminal has room for
 )
 
-// Live shows the current rows of an updating result on a terminal, and all of them when it is closed.
+// Live shows the current rows of a result on a terminal, and the final ones when it is closed.
 type Live struct {
-	out     io.Writer
-	size    func() (width, height int)
-	columns []types.Field
-	zone    *time.Location
+	out        io.Writer
+	screen     *Screen // nil: there are no frames
+	fitted     bool    // the final table is fitted to the screen, as the frames are
+	appendOnly bool    // rows has only the first and the last ones
+	columns    []types.Field
+	zone       *time.Location
 
 	mu      sync.Mutex       // the timer draws too
 	rows    []string         // packed; "" where one was retracted
@@ -44,16 +46,51 @@ type Live struct {
 	err        error
 }
 
-// NewLive returns a writer of rows with these columns. size returns that of the terminal. If it is nil,
-// only the final table is printed.
-func NewLive(out io.Writer, size func() (width, height int), columns []types.Field, zone *time.Location) *Live {
-	return &Live{out: out, size: size, columns: columns, zone: zone, places: map[string][]int{}, updated: -1}
+// NewLive returns a writer of an updating result that prints all final rows. Without a screen, it prints nothing else.
+func NewLive(out io.Writer, screen *Screen, columns []types.Field, zone *time.Location) *Live {
+	return &Live{out: out, screen: screen, columns: columns, zone: zone, places: map[string][]int{}, updated: -1}
+}
+
+// NewFitted returns a writer that leaves out what does not fit a screen.
+func NewFitted(out io.Writer, screen Screen, columns []types.Field, updating bool, zone *time.Location) *Live {
+	l := NewLive(out, &screen, columns, zone)
+	l.fitted, l.appendOnly = true, !updating
+	return l
 }
 
 // Write applies changes. An updated row keeps its place.
 func (l *Live) Write(b *vector.Batch) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.appendOnly {
+		l.keepEnds(b)
+	} else {
+		l.apply(b)
+	}
+	if l.bytes > maxLiveBytes {
+		return fmt.Errorf("the table exceeds %d MiB: print its changes with --format changelog, or pipe them",
+			maxLiveBytes>>20)
+	}
+	if l.timer == nil && l.screen != nil {
+		l.timer = time.AfterFunc(redrawTime, l.draw)
+	}
+	return l.err
+}
+
+func (l *Live) keepEnds(b *vector.Batch) {
+	const half = maxShownRows / 2
+	for row := range b.Len {
+		if l.count+row < half || row >= b.Len-half {
+			l.rows = append(l.rows, string(b.PackRow(l.packed[:0], row)))
+		}
+	}
+	l.count += b.Len
+	if len(l.rows) > maxShownRows {
+		l.rows = slices.Delete(l.rows, half, len(l.rows)-half)
+	}
+}
+
+func (l *Live) apply(b *vector.Batch) {
 	for row := range b.Len {
 		l.packed = b.PackRow(l.packed[:0], row)
 		if b.Op(row).Retracts() {
@@ -62,14 +99,6 @@ func (l *Live) Write(b *vector.Batch) error {
 			l.add(string(l.packed))
 		}
 	}
-	if l.bytes > maxLiveBytes {
-		return fmt.Errorf("the table exceeds %d MiB: print its changes with --format changelog, or pipe them",
-			maxLiveBytes>>20)
-	}
-	if l.timer == nil && l.size != nil {
-		l.timer = time.AfterFunc(redrawTime, l.draw)
-	}
-	return l.err
 }
 
 func (l *Live) add(row string) {
@@ -104,34 +133,75 @@ func (l *Live) compact() {
 	}
 }
 
-// table passes the lines of a table with the first rows to print.
-func (l *Live) table(limit int, emit func(line string)) {
-	heading, b := make([]string, len(l.columns)), new(vector.Batch)
-	for i, c := range l.columns {
-		heading[i], b.Columns = c.Name, append(b.Columns, vector.New(c.Type))
-	}
-	widths := make([]int, len(heading))
-	eachRow := func(do func(cells []string)) {
-		for i, n := 0, 0; i < len(l.rows) && n < limit; i++ {
-			if l.rows[i] != "" {
-				b.Reset()
-				b.AppendRow(vector.Insert, l.rows[i])
-				cells := appendCells(nil, b, 0, l.columns, l.zone)
-				fit(widths, cells)
-				do(cells)
-				n++
+// cells yields the values of some rows as text, up to a limit.
+func (l *Live) cells(rows iter.Seq2[int, string], limit int) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		b, n := new(vector.Batch), 0
+		for _, c := range l.columns {
+			b.Columns = append(b.Columns, vector.New(c.Type))
+		}
+		for _, row := range rows {
+			if row == "" {
+				continue
+			}
+			b.Reset()
+			b.AppendRow(vector.Insert, row)
+			if n++; n > limit || !yield(appendCells(nil, b, 0, l.columns, l.zone)) {
+				return
 			}
 		}
 	}
-	fit(widths, heading)
-	eachRow(func([]string) {})
-	emit(border(widths))
-	emit(line(widths, heading))
-	emit(border(widths))
-	eachRow(func(cells []string) { emit(line(widths, cells)) })
-	if l.count > 0 {
-		emit(border(widths))
+}
+
+// excerpt returns at most n rows, which must be no more than maxShownRows.
+func (l *Live) excerpt(n int) excerpt {
+	n = min(n, l.count)
+	e := excerpt{columns: l.columns, total: l.count}
+	e.first = slices.Collect(l.cells(slices.All(l.rows), (n+1)/2))
+	e.last = slices.Collect(l.cells(slices.Backward(l.rows), n/2))
+	slices.Reverse(e.last)
+	for _, cells := range slices.Concat(e.first, e.last) {
+		for i := range cells {
+			cells[i] = escape(clip.Text(cells[i], maxCellBytes))
+		}
 	}
+	return e
+}
+
+// printAll prints a table of all rows. The Flush of out reports an error.
+func (l *Live) printAll(out *bufio.Writer, when string) {
+	heading, widths := columnNames(l.columns), make([]int, len(l.columns))
+	rows := l.cells(slices.All(l.rows), l.count)
+	fit(widths, heading)
+	for cells := range rows {
+		fit(widths, cells)
+	}
+	_, _ = out.WriteString(border(widths) + line(widths, heading) + border(widths))
+	for cells := range rows {
+		_, _ = out.WriteString(line(widths, escapeAll(cells)))
+	}
+	if l.count > 0 {
+		_, _ = out.WriteString(border(widths))
+	}
+	_, _ = out.WriteString(counted(l.count, "row") + when + "\n")
+}
+
+// finalExcerpt returns the table that stays on the screen.
+func (l *Live) finalExcerpt(when string) string {
+	if l.appendOnly && l.count == 1 {
+		if only := slices.Collect(l.cells(slices.All(l.rows), 1))[0]; isDocument(only) {
+			return escapeLines(only[0])
+		}
+	}
+	width, rows := l.screen.room()
+	if rows = max(rows, minShownRows); l.count <= maxShownRows {
+		rows = l.count
+	}
+	lines, counts, partial := l.excerpt(rows).fit(width)
+	if lines = append(lines, counts+when); partial {
+		lines = append(lines, l.screen.Hint)
+	}
+	return strings.Join(lines, "\n") + "\n"
 }
 
 // erase returns what removes the last frame from the screen.
@@ -142,13 +212,6 @@ func (l *Live) erase() string {
 	return fmt.Sprintf("\r\x1b[%dA\x1b[J", l.drawn)
 }
 
-func (l *Live) summary() string {
-	if l.count == 1 {
-		return "1 row"
-	}
-	return fmt.Sprint(l.count, " rows")
-}
-
 // draw replaces the frame. Its lines must fit the screen, or the cursor could not return to the first.
 func (l *Live) draw() {
 	l.mu.Lock()
@@ -157,21 +220,15 @@ func (l *Live) draw() {
 	if l.closed || l.err != nil {
 		return
 	}
-	width, height := l.size()
+	width, rows := l.screen.room()
+	lines, counts, _ := l.excerpt(rows).fit(width)
+	lines = append(lines, counts+" so far; Ctrl-C stops the query")
 	var frame strings.Builder
 	frame.WriteString(l.erase())
-	l.drawn = 0
-	emit := func(text string) {
-		frame.WriteString(runewidth.Truncate(strings.TrimSuffix(text, "\n"), width-1, "…") + "\n")
-		l.drawn++
+	for _, text := range lines {
+		frame.WriteString(glyphs.Truncate(text, width, ellipsis) + "\n")
 	}
-	shown := max(height-frameLines, 1)
-	l.table(shown, emit)
-	if l.count > shown {
-		emit(fmt.Sprintf("%d of %s so far; Ctrl-C stops the query and prints all", shown, l.summary()))
-	} else {
-		emit(l.summary() + " so far; Ctrl-C stops the query")
-	}
+	l.drawn = len(lines)
 	_, l.err = io.WriteString(l.out, frame.String())
 }
 
@@ -185,7 +242,7 @@ func (l *Live) Incomplete() {
 	l.incomplete = true
 }
 
-// Close replaces the frame with the whole table.
+// Close replaces the frame with the final table.
 func (l *Live) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -193,16 +250,17 @@ func (l *Live) Close() error {
 	if l.timer != nil {
 		l.timer.Stop()
 	}
-	out := bufio.NewWriter(l.out)
-	emit := func(text string) { _, _ = out.WriteString(text) } // Flush reports an error
-	emit(l.erase())
+	out, when := bufio.NewWriter(l.out), ""
+	_, _ = out.WriteString(l.erase()) // Flush reports an error
+	if l.incomplete {
+		when = " when the query stopped"
+	}
 	switch {
-	case !l.incomplete:
-		l.table(l.count, emit)
-		emit(l.summary() + "\n")
-	case l.count > 0 && l.bytes <= maxLiveBytes:
-		l.table(l.count, emit)
-		emit(l.summary() + " when the query stopped\n")
+	case l.incomplete && (l.count == 0 || l.bytes > maxLiveBytes): // the error is all there is to say
+	case l.fitted:
+		_, _ = out.WriteString(l.finalExcerpt(when))
+	default:
+		l.printAll(out, when)
 	}
 	return out.Flush()
 }

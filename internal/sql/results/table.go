@@ -1,7 +1,6 @@
 package results
 
 import (
-	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -95,10 +94,8 @@ func (t *Table) Close() error {
 	if t.timer != nil {
 		t.timer.Stop()
 	}
-	if !t.begun && t.rows == 1 && len(t.widths) == 1 && strings.Contains(t.pending[1][0], "\n") {
-		for text := range strings.Lines(t.pending[1][0]) {
-			t.print(escape(strings.TrimSuffix(text, "\n")) + "\n")
-		}
+	if !t.begun && t.rows == 1 && isDocument(t.pending[1]) {
+		t.print(escapeLines(t.pending[1][0]))
 		t.pending = nil
 		return t.err
 	}
@@ -115,11 +112,19 @@ func (t *Table) Close() error {
 	if t.updating {
 		unit = "change"
 	}
-	if t.rows != 1 {
-		unit += "s"
-	}
-	t.print(fmt.Sprintln(t.rows, unit))
+	t.print(counted(t.rows, unit) + "\n")
 	return t.err
+}
+
+// isDocument reports whether the only row of a result is a single text of several lines.
+func isDocument(cells []string) bool { return len(cells) == 1 && strings.Contains(cells[0], "\n") }
+
+func escapeLines(document string) string {
+	var text strings.Builder
+	for line := range strings.Lines(document) {
+		text.WriteString(escape(strings.TrimSuffix(line, "\n")) + "\n")
+	}
+	return text.String()
 }
 
 func (t *Table) print(text string) {

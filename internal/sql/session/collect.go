@@ -1,18 +1,35 @@
 package session
 
 import (
+	"cmp"
 	"context"
+	"strings"
+	"unicode"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/engine/collect"
 	"github.com/flink-go/flink-go/internal/sql/results"
+	"github.com/flink-go/flink-go/internal/sql/syntax"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
+	"github.com/flink-go/flink-go/internal/sys/clip"
 )
 
-// Collect makes a query keep its rows until a client fetches them. It must precede Build.
+// maxQueryName bounds the bytes of a query's text that name its job.
+const maxQueryName = 120
+
+// Collect prepares a query for a cluster: it keeps its rows until a client fetches them, and is listed by its text. It
+// must precede Build.
 func (j *Job) Collect() {
+	text := strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) { // a string may have some, but no name
+			return ' '
+		}
+		return r
+	}, syntax.MaskSecrets(syntax.OneLine(j.source)))
+	j.Name = cmp.Or(j.Settings[conf.PipelineName.Key], clip.Text(text, maxQueryName))
 	h := j.result.header
 	j.result.sink.Parallelism = 1
 	j.result.sink.Open = func(ctx *stream.RuntimeContext) (stream.Writer[vector.Batch], error) {

@@ -69,6 +69,11 @@ func (p *Plan) sourceAt(at syntax.Pos) *syntax.Source {
 	return p.source
 }
 
+func (p *Plan) textOf(s syntax.Statement) string {
+	source := p.sourceAt(s.Pos)
+	return source.Text[s.Pos-source.Start : s.End-source.Start]
+}
+
 // lineInScript returns 0 for a position in the definitions.
 func (p *Plan) lineInScript(at syntax.Pos) (line int) {
 	if at < definitionsStart {
@@ -147,6 +152,9 @@ func (p *Plan) record(s syntax.Statement) error {
 	parts := len(p.settings)*partsPerSetting + len(p.facts)/factsPerPart
 	for _, a := range p.actions[actions:] {
 		parts += a.result.parts()
+		if a.job != nil {
+			a.job.source = p.textOf(s)
+		}
 	}
 	if err := p.budget.Spend(parts); err != nil {
 		return syntax.At(s.Pos, err)
@@ -156,8 +164,7 @@ func (p *Plan) record(s syntax.Statement) error {
 		definitions = []syntax.Statement{s}
 	}
 	for _, s := range definitions {
-		source := p.sourceAt(s.Pos)
-		p.defined = append(p.defined, source.Text[s.Pos-source.Start:s.End-source.Start]+";\n")
+		p.defined = append(p.defined, p.textOf(s)+";\n")
 		for key, value := range p.facts {
 			if _, old := known[key]; !old && key != startFact {
 				p.definedFacts[key] = value

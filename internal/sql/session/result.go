@@ -28,7 +28,7 @@ func (p *planner) table(columns []string, rows [][]string) {
 }
 
 func textResult(columns []string, rows [][]string) *result {
-	r := &result{header: Header{Zone: time.UTC}, rows: new(vector.Batch)}
+	r := &result{header: Header{Zone: time.UTC, Listing: true}, rows: new(vector.Batch)}
 	for _, name := range columns {
 		r.header.Columns = append(r.header.Columns, types.Field{Name: name, Type: types.String()})
 		r.rows.Columns = append(r.rows.Columns, vector.New(types.String()))

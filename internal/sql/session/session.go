@@ -55,6 +55,7 @@ type Job struct {
 	result  *result
 	initial map[string]string // the settings before the first statement
 	text    string            // of the definitions and the script
+	source  string            // of its own statement
 }
 
 // Spec returns what another process needs to build the job.
@@ -70,6 +71,8 @@ type Header struct {
 	Columns  []types.Field
 	Updating bool
 	Zone     *time.Location
+	// Listing says that the rows are the text of a statement such as SHOW or EXPLAIN, and not those of a query.
+	Listing bool
 }
 
 // ResultWriter receives the rows of one statement. Calls do not overlap, and batches are borrowed.

@@ -9,8 +9,11 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"regexp"
 	"strings"
+	"sync"
 	"syscall"
+	"time"
 
 	"github.com/peterh/liner"
 
@@ -28,10 +31,13 @@ SHOW TABLES, DESCRIBE name     look at them
 SET 'key' = 'value', RESET     change settings; SET alone lists them
 SHOW TOPICS                    list the tables that jobs publish
 SHOW JOBS, STOP JOB 'id'       manage the jobs of a cluster
+FORMAT full                    print results whole; also table, changelog, csv, jsonl
 CLEAR, HELP, QUIT
 
-Tab completes a word. Up and Ctrl-R find earlier statements. Ctrl-C cancels a query, or discards the input.
+Tab completes words, paths and topics. Up and Ctrl-R find earlier statements.
+Ctrl-C cancels a query, or discards the input.
 `
+	topicsPatience = 2 * time.Second // for which Tab waits for a cluster
 )
 
 // ErrTerminated ends a shell that was asked to by a signal.
@@ -42,7 +48,11 @@ type Shell struct {
 	// Execute runs one statement. Its context ends at Ctrl-C.
 	Execute func(ctx context.Context, statement string) error
 	// Vocabulary returns the words to complete.
-	Vocabulary  func() sqljob.Vocabulary
+	Vocabulary func() sqljob.Vocabulary
+	// Topics returns the names of those that can be read. It is called at a Tab, while no statement runs.
+	Topics func(ctx context.Context) []string
+	// SetFormat changes how results are printed.
+	SetFormat   func(name string) error
 	HistoryFile string // "": none
 	Out, Err    io.Writer
 
@@ -106,9 +116,11 @@ func isCommand(line string) bool {
 	case "QUIT", "EXIT", "HELP", "CLEAR":
 		return true
 	default:
-		return false
+		return formatCommand.MatchString(line)
 	}
 }
+
+var formatCommand = regexp.MustCompile(`(?i)^\s*FORMAT\b\s*(\w*)[\s;]*$`)
 
 func (s *Shell) warn(err error) {
 	if err != nil {
@@ -117,17 +129,15 @@ func (s *Shell) warn(err error) {
 }
 
 func (s *Shell) readLine(ctx context.Context, pending string) (string, error) {
-	vocabulary := s.Vocabulary()
+	c := &completer{vocabulary: s.Vocabulary(), topics: sync.OnceValue(func() []string {
+		ctx, cancel := context.WithTimeout(ctx, topicsPatience)
+		defer cancel()
+		return s.Topics(ctx)
+	})}
 	s.editor.SetWordCompleter(func(line string, at int) (head string, candidates []string, tail string) {
 		head, tail = string([]rune(line)[:at]), string([]rune(line)[at:])
-		if strings.TrimSpace(head) == "" {
-			return head, []string{"  "}, tail // pasted text is indented with tabs
-		}
-		from, candidates := vocabulary.Complete(pending + head)
-		if from < len(pending) {
-			return head, nil, tail
-		}
-		return head[:from-len(pending)], candidates, tail
+		head, candidates = c.complete(pending, head, tail)
+		return head, candidates, tail
 	})
 	shown := prompt
 	if pending != "" {
@@ -157,6 +167,13 @@ func (s *Shell) runAll(ctx context.Context, input string, interrupts <-chan os.S
 		}
 		line := syntax.OneLine(statement)
 		input = rest
+		if format := formatCommand.FindStringSubmatch(line); format != nil {
+			if err := s.SetFormat(strings.ToLower(format[1])); err != nil {
+				_, _ = fmt.Fprintln(s.Err, err)
+				return "", nil
+			}
+			continue
+		}
 		switch strings.ToUpper(strings.TrimRight(line, "; ")) {
 		case "":
 		case "QUIT", "EXIT":

@@ -45,6 +45,32 @@ func Cut(text string) (statement, rest string) {
 	return "", text
 }
 
+// OpenString finds the string literal that typed text ends in, and returns the offset after its quote. subject is the
+// key if the string is the value of an option, or else the keyword or symbol before it.
+func OpenString(text string) (from int, subject string, found bool) {
+	var last [2]token
+	for rest := text; ; {
+		if rest = strings.TrimLeftFunc(rest, unicode.IsSpace); rest == "" {
+			return 0, "", false
+		}
+		t, n, err := nextToken(rest)
+		switch {
+		case err != nil && rest[0] == '\'':
+			if subject = last[1].key; subject == "=" && last[0].kind == tokenString {
+				subject = last[0].text
+			}
+			return len(text) - len(rest) + 1, subject, true
+		case strings.HasPrefix(rest, "/*+") && err != nil:
+			n = len("/*+") // the options of a hint that is still open
+		case err != nil && (rest[0] == '`' || strings.HasPrefix(rest, "/*")):
+			return 0, "", false
+		case t.kind != tokenEnd:
+			last = [2]token{last[1], t}
+		}
+		rest = rest[max(n, 1):]
+	}
+}
+
 // OneLine returns a statement without its comments, and with a space for each line break that is not in a string.
 func OneLine(text string) string {
 	tokens, err := lex(text, 0)
