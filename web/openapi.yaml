@@ -80,6 +80,9 @@ paths:
                         pending-records: {type: integer, format: int64}
                         restarts: {type: integer}
                         last-checkpoint: {type: integer, format: int64, description: "When it completed; 0: none has."}
+                        state-size: {type: integer, format: int64, description: The bytes of that checkpoint.}
+                        table-rows: {type: integer, format: int64, description: The sum of the metric numTableRows.}
+                        timestamp: {type: integer, format: int64, description: When all this was sampled.}
         default: {$ref: "#/components/responses/Error"}
   /jobs/{jobid}/upgrades:
     parameters: [{$ref: "#/components/parameters/jobid"}]

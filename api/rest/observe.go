@@ -25,6 +25,10 @@ type JobHealth struct {
 	PendingRecords int64   `json:"pending-records"` // that its sources have yet to read, as far as they know
 	Restarts       int     `json:"restarts"`
 	LastCheckpoint int64   `json:"last-checkpoint"` // when it completed, ms since 1970; 0: none has
+	StateSize      int64   `json:"state-size"`      // bytes, of that checkpoint
+	// TableRows is the number of rows in the keyed topics that a SQL job publishes, or nil if it does not count them.
+	TableRows *int64 `json:"table-rows,omitempty"`
+	Time      int64  `json:"timestamp"` // when all this was sampled, ms since 1970
 }
 
 // Health returns the health of all jobs that have not ended.

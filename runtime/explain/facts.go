@@ -22,6 +22,7 @@ type Facts struct {
 
 	CheckpointEvery     int64 // checkpoint interval in milliseconds; 0 without periodic checkpoints
 	LastCompleted       int64 // when the latest checkpoint completed; 0 if none has
+	StateBytes          int64 // of that checkpoint
 	FailedCheckpoints   int
 	CheckpointDirectory string
 	Outages             []Outage
@@ -53,6 +54,8 @@ type Operator struct {
 
 	DeadLetters, DeadLetterRate float64 // failed records that were sent to the dead-letter output
 	NeedsCheckpoints            bool    // a sink that cannot commit, as its unbounded job takes no checkpoints
+
+	TableRows *float64 // that a SQL operator keeps for the readers of its sink; nil unless it counts them
 
 	Subscription *Subscription // nil unless it reads a topic of a Job Pipeline
 	Publication  *Publication  // nil unless it publishes one

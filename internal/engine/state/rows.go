@@ -145,6 +145,9 @@ func (r *Rows) SetKey(k any, hash uint64) {
 // call SetKey next.
 func (r *Rows) Key() any { return r.table.key.layout.Box(r.key) }
 
+// OnDisk reports whether the state is on disk.
+func (r *Rows) OnDisk() bool { return r.disk != nil }
+
 // Len returns the number of keys with a state or a timer; if state is on disk, of those in memory.
 func (r *Rows) Len() int { return r.table.live }
 

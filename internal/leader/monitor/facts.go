@@ -160,7 +160,7 @@ func (m *Monitor) checkpointFacts(ctx context.Context, j *scheduler.ArchivedJob,
 	}
 	latest := all.Latest.Completed
 	if latest != nil {
-		f.LastCompleted = latest.Trigger + latest.Duration
+		f.LastCompleted, f.StateBytes = latest.Trigger+latest.Duration, latest.StateBytes
 	}
 	// A savepoint may fail for reasons of its own, such as a wrong target directory.
 	if bad := all.Latest.Failed; bad != nil && (latest == nil || latest.ID < bad.ID) && bad.Format == "" {

@@ -4,6 +4,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -157,6 +158,7 @@ func (m *Monitor) Observe(ctx context.Context, id core.JobID) {
 		}
 		diagnose(&health, explain.Explain(facts))
 		health.Restarts, health.LastCheckpoint = facts.Restarts, facts.LastCompleted
+		health.StateSize, health.TableRows = facts.StateBytes, tableRows(facts)
 		if marks = m.Watermarks(ctx, j); len(marks) > 0 {
 			whole, pending := wholeJob(facts, marks)
 			health.RecordsIn, health.Lag, health.PendingRecords = whole.RecordsIn, whole.Lag, pending
@@ -171,6 +173,7 @@ func (m *Monitor) Observe(ctx context.Context, id core.JobID) {
 		m.jobs[id] = o
 	}
 	o.at, o.health = m.cfg.Now(), health
+	o.health.Time = o.at.UnixMilli()
 	for _, v := range marks {
 		samples := append(o.history[v.ID], rest.VertexSample{Time: o.at.UnixMilli(), RecordsIn: v.RecordsIn,
 			RecordsOut: v.RecordsOut, Busy: v.Busy, Backpressured: v.Backpressured, Lag: v.Lag})
@@ -189,6 +192,19 @@ func (m *Monitor) Diagnosed(id core.JobID, found explain.Finding) {
 
 func diagnose(h *rest.JobHealth, found explain.Finding) {
 	h.Health, h.Cause, h.Sentence, h.Since = found.Cause.Health(), string(found.Cause), found.Sentence, found.Since
+}
+
+// tableRows returns nil if no operator of a job counts its rows.
+func tableRows(f *explain.Facts) (rows *int64) {
+	for _, v := range f.Vertices {
+		for _, op := range v.Operators {
+			if op.TableRows != nil {
+				rows = cmp.Or(rows, new(int64))
+				*rows += int64(*op.TableRows)
+			}
+		}
+	}
+	return rows
 }
 
 // wholeJob returns the rates of all sources and sinks, the highest load and lag, and the backlog of the sources.

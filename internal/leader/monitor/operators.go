@@ -71,6 +71,9 @@ func (m *Monitor) operatorFacts(
 			DeadLetters: own.sum("numDeadLetters"), DeadLetterRate: own.sum("numDeadLettersPerSecond"),
 			NeedsCheckpoints: len(own) > 0 && int(own.sum("needsCheckpoints")) == len(own),
 		}
+		if own.has("numTableRows") {
+			op.TableRows = new(own.sum("numTableRows"))
+		}
 		if k := slices.IndexFunc(dropped, func(d drops.Drop) bool { return d.Operator == g.Name && d.UID == g.UID }); k >= 0 {
 			op.DropCause = dropped[k].Reason.Cause()
 		}

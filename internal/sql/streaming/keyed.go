@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"sort"
+	"sync/atomic"
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
@@ -26,6 +27,7 @@ type keyed struct {
 	*Unit
 	snapshots *connect.Snapshots // nil unless the sink asks for them
 	reads     *serving.Table     // the same
+	numRows   *atomic.Int64      // at the latest barrier; nil unless they are counted
 	*identity.Described
 	editing
 	spec  *Keyed
@@ -228,7 +230,12 @@ func (k *keyed) flush() {
 }
 
 // BeforeBarrier implements operator.Forwarder: nothing that is held back needs to be in a checkpoint.
-func (k *keyed) BeforeBarrier() { k.flush() }
+func (k *keyed) BeforeBarrier() {
+	k.flush()
+	if k.numRows != nil {
+		k.numRows.Store(int64(k.rows.Len()))
+	}
+}
 
 // Watermark implements operators.Control.
 func (k *keyed) Watermark(ts int64) {

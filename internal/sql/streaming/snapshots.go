@@ -1,6 +1,8 @@
 package streaming
 
 import (
+	"sync/atomic"
+
 	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -19,11 +21,21 @@ func Serving(requests *connect.Snapshots, o Keyed) Keyed {
 			k.snapshots = requests
 			requests.OnRequest(k.Op.Subtask, func() { k.Op.Task.Run(k.serveSnapshot) })
 			k.openReads()
+			k.countRows()
 			return create(k)
 		}
 		o.front = func(k *keyed) operators.Operator { return served{k} }
 	}
 	return o
+}
+
+// countRows reports the number of rows, if it is that of the keys in memory. Otherwise it would take a scan.
+func (k *keyed) countRows() {
+	if k.rows.OnDisk() || k.spec.Expires() {
+		return
+	}
+	k.numRows = new(atomic.Int64)
+	k.Runtime.Gauge("numTableRows", func() float64 { return float64(k.numRows.Load()) })
 }
 
 // serveSnapshot emits all rows at once, so that no change falls between them.
