@@ -38,8 +38,11 @@ func (h handle) SendEvent(op core.OperatorID, payload []byte) {
 // OnIdle implements operator.Task.
 func (h handle) OnIdle(fn func()) { h.t.idlers = append(h.t.idlers, fn) }
 
-// AtLeastOnce reports whether a checkpoint may include records that follow its barrier.
-func (h handle) AtLeastOnce() bool { return h.t.cfg.Checkpointing.AtLeastOnce }
+// ExactlyOnce implements operators.Insight.
+func (h handle) ExactlyOnce() bool { return !h.t.cfg.Checkpointing.AtLeastOnce }
+
+// IdleTime implements operators.Insight.
+func (h handle) IdleTime() time.Duration { return time.Duration(h.t.meter.idle.Load()) }
 
 // Throttle implements operator.Throttled.
 func (h handle) Throttle(full func() bool) { h.t.throttles = append(h.t.throttles, full) }

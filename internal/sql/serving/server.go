@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/internal/transport/frame"
 	"github.com/flink-go/flink-go/internal/transport/tablewire"
 )
@@ -29,6 +30,8 @@ var (
 		"whether its checkpoints succeed, and whether less than %d MiB of rows change in each", maxEarlierRows>>20)}
 	errUnaligned = &failure{tablewire.Refused, "its publisher takes unaligned checkpoints, whose rows are not " +
 		"consistent: set execution.checkpointing.unaligned.enabled to false for that job"}
+	errInexact = &failure{tablewire.Refused, "the checkpoints of its publisher are not known to be consistent: set " +
+		"execution.checkpointing.mode to EXACTLY_ONCE for that job"}
 	errGivenUp = &failure{tablewire.Unavailable, fmt.Sprintf("more than %d MiB of a subtask's rows have changed "+
 		"since the scan began: read faster, or raise the publisher's parallelism", maxEarlierRows>>20)}
 	errOtherKey = &failure{tablewire.Unavailable, "another subtask has the key"}
@@ -55,6 +58,9 @@ type session struct {
 func (t *Table) Serve(ctx context.Context, conn io.ReadWriter, w *tablewire.Welcome) error {
 	if t == nil {
 		return report(conn, errStarting)
+	}
+	if !t.exactlyOnce {
+		return report(conn, errInexact)
 	}
 	s := &session{table: t, conn: conn}
 	defer t.task.Run(s.unpin)
@@ -196,32 +202,35 @@ func (s *session) lookup(ctx context.Context, floor int64, key string) (int64, e
 // scan sends the current rows that have not changed since the pinned checkpoint, and then the earlier rows of the
 // others. A key may change after its row was sent, so the sent keys are logged.
 func (s *session) scan(ctx context.Context) (int64, error) {
-	t, pass, part := s.table, new(scan), new(slice)
+	t, pass := s.table, new(scan)
 	defer t.task.Run(func() {
 		t.endScan(pass)
 		s.unpin()
 	})
 	var sent keyLog
 	defer sent.close()
-	for !part.last {
+	for !pass.last {
 		kept := false
 		err := s.inTask(ctx, func() {
 			pass.checkpoint = s.pinned
-			kept = t.advance(pass, part)
+			kept = t.advance(pass)
 		})
 		if err != nil {
 			return 0, err
 		} else if !kept {
 			return 0, errGivenUp
 		}
-		for _, row := range part.rows {
+		for _, row := range pass.rows {
 			s.rows = tablewire.AppendRow(s.rows, row)
 		}
-		if err := errors.Join(sent.add(part.keys), s.flush(false, 0)); err != nil {
+		if err := errors.Join(sent.add(pass.keys), s.flush(false, 0)); err != nil {
 			return 0, err
 		}
+		if pass.pause > 0 && !pass.last && retry.Sleep(ctx, pass.pause) != nil {
+			return 0, errStarting
+		}
 	}
-	return pass.checkpoint, s.sendChanged(part.changed, &sent)
+	return pass.checkpoint, s.sendChanged(pass.changed, &sent)
 }
 
 func (s *session) sendChanged(changed [][]*version, sent *keyLog) error {

@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -27,6 +28,8 @@ type model struct {
 
 func (*model) Context() context.Context { return context.Background() }
 func (*model) Now() time.Time           { return time.Unix(1e9, 0) }
+func (*model) ExactlyOnce() bool        { return false }
+func (*model) IdleTime() time.Duration  { return 0 }
 func (*model) RequestCheckpoint(int64)  {}
 func (*model) Owns(string) bool         { return true }
 
@@ -194,5 +197,15 @@ func TestNothingIsKeptWithoutReadersOrAlignment(t *testing.T) {
 	_, err := request(t, &session{table: m.table}, tablewire.Pin, "")
 	if err != errUnaligned { //nolint:errorlint // it is not wrapped
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestClientsAreRefusedUnlessCheckpointsAreExactlyOnce(t *testing.T) {
+	var conn bytes.Buffer
+	if err := newModel(1, 20).table.Serve(t.Context(), &conn, new(tablewire.Welcome)); err != nil {
+		t.Fatal(err)
+	}
+	if h, text, err := tablewire.Read(&conn); err != nil || h.Kind != frame.Close || string(text) != errInexact.text {
+		t.Errorf("got %+v, %s, %v", h, text, err)
 	}
 }

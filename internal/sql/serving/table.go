@@ -33,13 +33,16 @@ type Task interface {
 	Context() context.Context
 	Run(fn func())
 	Now() time.Time
+	ExactlyOnce() bool
+	IdleTime() time.Duration
 	RequestCheckpoint(after int64)
 }
 
 // Table is one subtask's part of a table.
 type Table struct {
-	task Task
-	rows Rows
+	task        Task
+	rows        Rows
+	exactlyOnce bool // never changes
 
 	versions  versions
 	taken     int64         // the last barrier
@@ -47,13 +50,14 @@ type Table struct {
 	lastRead  time.Time     // zero before the first
 	finalized chan struct{} // closed and replaced when a read may stop waiting
 	scans     map[*scan]bool
+	pace      pace
 }
 
 // NewTable returns a Table that keeps nothing until it is read.
 func NewTable(task Task, rows Rows) *Table {
 	return &Table{
-		task: task, rows: rows, versions: versions{limit: maxEarlierRows}, finalized: make(chan struct{}),
-		scans: map[*scan]bool{},
+		task: task, rows: rows, exactlyOnce: task.ExactlyOnce(), versions: versions{limit: maxEarlierRows},
+		finalized: make(chan struct{}), scans: map[*scan]bool{}, pace: pace{since: task.Now()},
 	}
 }
 
@@ -103,15 +107,14 @@ func (t *Table) get(checkpoint int64, key string) (row string, exists bool) {
 // scan is a pass over the current rows.
 type scan struct {
 	checkpoint int64
-	next       func() (key, row string, ok bool)
+	next       func() (struct{}, bool) // fills the slice, and is false after the last one
 	stop       func()
-}
 
-// slice is a part of a scan.
-type slice struct {
+	// The latest slice.
 	keys, rows []string // that have not changed since the checkpoint
 	last       bool
-	changed    [][]*version // of the last slice
+	changed    [][]*version  // of the last slice
+	pause      time.Duration // before the next one
 }
 
 // A slice is small enough not to delay records and barriers.
@@ -120,27 +123,42 @@ const (
 	sliceBytes = 256 << 10
 )
 
-// advance fills a slice. It returns false if the checkpoint was given up.
-func (t *Table) advance(s *scan, out *slice) bool {
+// advance fills the next slice. It returns false if the checkpoint was given up.
+func (t *Table) advance(s *scan) bool {
 	if t.versions.epoch(s.checkpoint) == nil {
 		return false
 	}
+	began := t.task.Now()
 	if s.next == nil {
-		s.next, s.stop = iter.Pull2(t.rows.All)
+		s.next, s.stop = iter.Pull(t.slices(s))
 		t.scans[s] = true
 	}
-	out.keys, out.rows = out.keys[:0], out.rows[:0]
-	for visited, bytes := 0, 0; visited < sliceRows && bytes < sliceBytes; visited++ {
-		key, row, ok := s.next()
-		if !ok {
-			out.last, out.changed = true, t.versions.since(s.checkpoint)
-			break
-		}
-		if !t.versions.changedSince(s.checkpoint, key) {
-			out.keys, out.rows, bytes = append(out.keys, key), append(out.rows, row), bytes+len(row)
-		}
+	s.keys, s.rows = s.keys[:0], s.rows[:0]
+	if _, more := s.next(); !more {
+		s.last, s.changed = true, t.versions.since(s.checkpoint)
+	}
+	s.pause = t.pace.after(began, t.task.Now(), t.task.IdleTime())
+	if t.versions.bytes > t.versions.limit/2 { // To slow the job is better than to fail.
+		s.pause = 0
 	}
 	return true
+}
+
+// slices yields whenever a slice is full.
+func (t *Table) slices(s *scan) iter.Seq[struct{}] {
+	return func(yield func(struct{}) bool) {
+		visited, bytes := 0, 0
+		t.rows.All(func(key, row string) bool {
+			if !t.versions.changedSince(s.checkpoint, key) {
+				s.keys, s.rows, bytes = append(s.keys, key), append(s.rows, row), bytes+len(row)
+			}
+			if visited++; visited < sliceRows && bytes < sliceBytes {
+				return true
+			}
+			visited, bytes = 0, 0
+			return yield(struct{}{})
+		})
+	}
 }
 
 func (t *Table) endScan(s *scan) {

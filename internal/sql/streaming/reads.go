@@ -4,6 +4,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/sql/serving"
 )
 
@@ -28,12 +29,7 @@ func (n *normalizer) rowState() string { return n.state.name }
 
 // openReads lets the clients of the sink read the operator's rows.
 func (k *keyed) openReads() {
-	// Only the task knows the mode, which may be the cluster's default.
-	if t, ok := k.Op.Task.(interface{ AtLeastOnce() bool }); ok && t.AtLeastOnce() {
-		k.snapshots.RefuseReads("the checkpoints of its publisher are not consistent: set " +
-			"execution.checkpointing.mode to EXACTLY_ONCE")
-	}
-	k.reads = serving.NewTable(readTask{k.Op.Task, k}, currentRows{k})
+	k.reads = serving.NewTable(readTask{k.Op.Task, operators.InsightOf(k.Op.Task), k}, currentRows{k})
 	k.snapshots.ReadFrom(k.Op.Subtask, k.reads)
 }
 
@@ -50,6 +46,7 @@ func (k *keyed) beforeChange() {
 
 type readTask struct {
 	operator.Task
+	operators.Insight
 	k *keyed
 }
 
