@@ -26,17 +26,17 @@ func (s *Server) ServeSQL(l net.Listener, serve sqlgateway.Protocol) {
 	serve(s.ctx, l, h)
 }
 
-func (s *Server) admitToSQL(ctx context.Context, token string) (owner string, over <-chan struct{}, err error) {
+func (s *Server) admitToSQL(ctx context.Context, token string) (a sqlgateway.Admission, err error) {
 	t, known := s.access.find(token)
 	switch {
 	case len(s.access.tokens) > 0 && !known:
-		return "", nil, errors.New("the password is no token of this cluster")
-	case known && t.Role < Submitter:
-		return "", nil, fmt.Errorf("SQL needs a token of role %s, and this one has role %s", Submitter, t.Role)
+		return a, errors.New("the password is no token of this cluster")
 	case !conf.WebSubmitEnable.Get(s.cfg.Conf):
-		return "", nil, fmt.Errorf("SQL is disabled, because %s is false", conf.WebSubmitEnable.Key)
-	case s.cfg.Leader == nil:
-		return t.Name, nil, nil
+		return a, fmt.Errorf("SQL is disabled, because %s is false", conf.WebSubmitEnable.Key)
+	}
+	a.Owner, a.MaySubmit = t.Name, len(s.access.tokens) == 0 || t.Role >= Submitter
+	if s.cfg.Leader == nil {
+		return a, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, conf.RestAwaitLeaderTimeout.Get(s.cfg.Conf))
 	defer cancel()
@@ -46,7 +46,8 @@ func (s *Server) admitToSQL(ctx context.Context, token string) (owner string, ov
 			leader.Member, leader.URL)
 	}
 	if err != nil {
-		return "", nil, core.E("find the leader", core.Unavailable, "", err)
+		return a, core.E("find the leader", core.Unavailable, "", err)
 	}
-	return t.Name, leader.Over, nil
+	a.Over = leader.Over
+	return a, nil
 }

@@ -21,7 +21,7 @@ var layers = []struct {
 	{"runtime", []string{"rpc", "slots", "scheduler", "runtime", "internal/control"}},
 	{"cluster", []string{"api/rest", "web", "runtime/cluster", "internal/client", "internal/leader"}},
 	{"API", []string{"api", "connectors", "formats", "internal/connector"}},
-	{"SQL", []string{"api/table", "api/ml", "internal/sql", "internal/ml"}},
+	{"SQL", []string{"api/table", "api/ml", "internal/sql", "internal/ml", "internal/leader/pgwire"}},
 	{"commands", []string{"cmd", "internal/deploy"}},
 	{"tests", []string{"internal/testkit", "internal/arch", "formats/internal/pytest", "test", "bench", "examples"}},
 }

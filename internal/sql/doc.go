@@ -7,6 +7,7 @@
 //	regex      regular expressions in Java's syntax
 //	jsontext   JSON documents and paths, for the JSON functions
 //	display    values to and from text
+//	pgtext     the text forms of the parameters of PostgreSQL clients
 //	syntax     the parser, and errors with positions
 //	expr       scalar expressions and built-in functions
 //	ordered    long lists in keyed state, as B-trees

@@ -40,10 +40,8 @@ func TestPostgresClients(t *testing.T) {
 		}
 	}
 	t.Run("tokens", func(t *testing.T) {
-		for password, want := range map[string]string{"wrong": "no token", viewer: "role submit"} {
-			if _, err := pgx.Connect(t.Context(), base+password); err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("%s: %v", password, err)
-			}
+		if _, err := pgx.Connect(t.Context(), base+"wrong"); err == nil || !strings.Contains(err.Error(), "no token") {
+			t.Error(err)
 		}
 	})
 	t.Run("pgx", func(t *testing.T) {
@@ -60,15 +58,23 @@ func TestPostgresClients(t *testing.T) {
 		if err != nil || n != 2 || s != text {
 			t.Errorf("%d, %q, %v", n, s, err)
 		}
-		_, err = c.Exec(ctx, "BEGIN;\nSELECT\n é")
-		if mistake, ok := errors.AsType[*pgconn.PgError](err); !ok || mistake.Position != 16 {
+		_, err = c.Exec(ctx, "COMMIT;\nSELECT\n é")
+		if mistake, ok := errors.AsType[*pgconn.PgError](err); !ok || mistake.Position != 17 {
 			t.Errorf("%#v", err)
 		}
-		if _, err := c.Exec(ctx, "CREATE TABLE g (n INT) WITH ('connector' = 'datagen')"); err != nil {
-			t.Fatal(err)
+		// pgx declares no types. This instant is in the hour that Berlin's clocks repeat.
+		at := time.Date(2024, 10, 27, 1, 30, 0, 0, time.UTC)
+		const typed = `SELECT CAST(at AS STRING), CAST($2 AS ARRAY<INT>)[2] FROM (VALUES
+			(TO_TIMESTAMP_LTZ(1729992600, 0), x'00ff', INTERVAL '90' MINUTE, DATE '2024-10-27', TRUE)) t(at, b, i, d, f)
+			WHERE at = $1 AND b = $3 AND i = $4 AND d = $1 AND f = $5`
+		if _, err = c.Exec(ctx, "SET TIME ZONE 'Europe/Berlin'"); err == nil {
+			err = c.QueryRow(ctx, typed, at, []int{7, 8}, []byte{0, 255}, 90*time.Minute, true).Scan(&s, &n)
 		}
-		if _, err := c.Exec(ctx, "ROLLBACK"); err == nil {
-			t.Error("a definition seems to be rolled back")
+		if err != nil || !strings.HasPrefix(s, "2024-10-27 02:30:00") || n != 8 {
+			t.Errorf("%q, %d, %v", s, n, err)
+		}
+		if _, err := c.Exec(ctx, "CREATE TEMPORARY TABLE g (n INT) WITH ('connector' = 'datagen')"); err != nil {
+			t.Fatal(err)
 		}
 		rows, err := c.Query(ctx, "SELECT COUNT(*) FROM g")
 		if err != nil || !rows.Next() || rows.Scan(&s, &n) != nil || s != "+I" {
@@ -125,9 +131,9 @@ func TestPostgresClients(t *testing.T) {
 			return tag.RowsAffected()
 		}
 		before := jobs()
-		run(t, []string{"usr|total\nann|4\n(1 row)", "2|bob\n", "(2 rows)", "usr\n(0 rows)"}, "psql", "-XA", base+token,
-			"-c", "SELECT * FROM totals WHERE usr = 'ann'", "-c", "SELECT total, usr FROM totals",
-			"-c", "SELECT usr FROM totals LIMIT 0")
+		run(t, []string{"usr|total\nann|4\n(1 row)", "2|bob\n", "(2 rows)", "usr\n(0 rows)", "|totals|", "role submit"},
+			"psql", "-XA", base+viewer, "-c", "SELECT * FROM totals WHERE usr = 'ann'", "-c", "SELECT total, usr FROM totals",
+			"-c", "SELECT usr FROM totals LIMIT 0", "-c", `\dt`, "-c", "DROP MATERIALIZED TABLE totals")
 		if after := jobs(); after != before {
 			t.Errorf("plain reads started %d jobs", after-before)
 		}
@@ -135,6 +141,7 @@ func TestPostgresClients(t *testing.T) {
 		if err := c.QueryRow(ctx, "SELECT SUM(total) FROM totals").Scan(&sum); err != nil || sum != 6 {
 			t.Error(sum, err)
 		}
+		checkSubscription(ctx, t, c, dir)
 
 		// The only key has more rows than a short list holds, and shows the newest.
 		_, err = c.Exec(ctx, `CREATE MATERIALIZED TABLE hot (PRIMARY KEY (k) NOT ENFORCED) AS
@@ -154,10 +161,44 @@ func TestPostgresClients(t *testing.T) {
 		if exec.CommandContext(t.Context(), script, "status").Run() != nil {
 			prereq.Missing(t, "psycopg and pgjdbc: run test/e2e/servers/pgclients.sh install")
 		}
-		run(t, []string{"[(2, 'b', Decimal('1.50'))]"}, script, "python", "testdata/pgclients/client.py", base+token)
-		run(t, []string{"42 it's default_database", "default_catalog,;default_database,;a_b,TABLE,;price,numeric,7,2,;"},
+		run(t, []string{"[(2, 'b', Decimal('1.50'))]", "all values came back"},
+			script, "python", "testdata/pgclients/client.py", base+token)
+		run(t, []string{"42 it's default_database",
+			"2024-02-29 13:00:00.5+02,2024-02-29,13:00:00.000000,\\x01,0.0000001,[1,2],;",
+			"default_catalog,;default_database,;a_b,TABLE,;price,numeric,7,2,;"},
 			script, "java", "testdata/pgclients/Client.java", "jdbc:"+base+token)
 	})
+}
+
+// checkSubscription adds an order of ann after the current rows of totals have arrived.
+func checkSubscription(ctx context.Context, t *testing.T, c *pgx.Conn, orders string) {
+	t.Helper()
+	rows, err := c.Query(ctx, "SELECT * FROM totals /*+ OPTIONS('scan.mode' = 'changes') */")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rows.Close()
+	totals := map[string]int{}
+	for _, want := range []string{"map[ann:4 bob:2]", "map[ann:14 bob:2]"} {
+		for fmt.Sprint(totals) != want {
+			var op, usr string
+			var total int
+			if !rows.Next() || rows.Scan(&op, &usr, &total) != nil {
+				t.Fatalf("the subscription has ended at %v: %v", totals, rows.Err())
+			}
+			if totals[usr] = total; op[0] == '-' {
+				delete(totals, usr)
+			}
+		}
+		if totals["ann"] == 4 {
+			err = errors.Join(os.WriteFile(orders+"/.b", []byte("ann,10\n"), 0o600), os.Rename(orders+"/.b", orders+"/b.csv"))
+		} else {
+			err = c.PgConn().CancelRequest(ctx)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func numbersUpTo(last int) (all []string) {

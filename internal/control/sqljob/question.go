@@ -57,8 +57,7 @@ type PlainRead struct {
 type KeyPart struct {
 	Column    string
 	Integer   bool
-	Parameter int // from 1, or 0 if it is Literal
-	Literal   string
+	Parameter int // from 1
 }
 
 // Warnings returns the messages of the Marks that are warnings.

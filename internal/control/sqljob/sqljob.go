@@ -43,9 +43,12 @@ type Script struct {
 
 // Parameter is a value that a client has sent apart from its statement.
 type Parameter struct {
-	Type  string // as in DDL; "": a number where it meets one, and else a string
-	Value []byte // what CAST turns into that type; nil is NULL
+	Type  string // as in DDL; "": that of the other operand of its operator, and else a string
+	Value []byte // in PostgreSQL's text form; nil is NULL
 }
+
+// Placeholder is the Value of a Parameter whose statement is only described. No text of PostgreSQL has this byte.
+const Placeholder = "\x00"
 
 // TopicFact is the key of the fact whose value is the JSON schema of a topic.
 func TopicFact(name string) string { return "topic " + name }

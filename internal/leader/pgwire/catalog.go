@@ -2,8 +2,6 @@ package pgwire
 
 import (
 	"context"
-	"errors"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,11 +23,15 @@ func (c *conn) answer(ctx context.Context, s *portal) (*result, error) {
 		r.columns[0].Type.Type = "INTEGER"
 		return r, nil
 	case "select version()", "select pg_catalog.version()":
-		return table([]string{"version"}, []any{"PostgreSQL " + settings["server_version"] + " (flink-go)"}), nil
+		return table([]string{"version"}, []any{"PostgreSQL " + serverVersion + " (flink-go)"}), nil
 	case "select current_catalog":
 		return table([]string{"current_catalog"}, []any{databaseName}), nil
 	case "show transaction isolation level":
-		return table([]string{"transaction_isolation"}, []any{settings["transaction_isolation"]}), nil
+		return table([]string{"transaction_isolation"}, []any{isolation}), nil
+	case "show time zone":
+		return table([]string{timeZone}, []any{c.settings[timeZone]}), nil
+	case "show transaction_read_only":
+		return table([]string{"transaction_read_only"}, []any{onOrOff(c.isReadOnly())}), nil
 	case "select current_schema()":
 		rows, err := c.ask(ctx, "SHOW CURRENT DATABASE")
 		return table([]string{"current_schema"}, rows...), err
@@ -41,8 +43,8 @@ func (c *conn) answer(ctx context.Context, s *portal) (*result, error) {
 		return table([]string{"Name", "Owner"}, rows...), err
 	}
 	if m := shows.FindStringSubmatch(s.plain); m != nil {
-		if value, known := setting(m[1]); known {
-			return table(m[1:], []any{value}), nil
+		if known := findSetting(m[1]); known != nil {
+			return table([]string{known.name}, []any{c.settings[known.name]}), nil
 		}
 	}
 	if !usesCatalog.MatchString(s.plain) {
@@ -58,16 +60,10 @@ func (c *conn) answer(ctx context.Context, s *portal) (*result, error) {
 }
 
 // ask returns all rows of a statement.
-func (c *conn) ask(ctx context.Context, text string) (rows [][]any, _ error) {
+func (c *conn) ask(ctx context.Context, text string) ([][]any, error) {
 	r, err := c.submit(ctx, &portal{statement: &statement{text: text}})
-	for err == nil {
-		var row []any
-		if row, err = r.next(ctx); err == nil {
-			rows = append(rows, row)
-		}
+	if err != nil {
+		return nil, err
 	}
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return rows, err
+	return r.all(ctx)
 }

@@ -6,19 +6,15 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"sync/atomic"
+	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/leader/sqlgateway"
-)
-
-// The states of a transaction.
-const (
-	idle          = 'I'
-	inTransaction = 'T'
 )
 
 const (
@@ -31,17 +27,22 @@ const (
 
 type conn struct {
 	*server
-	wire        *pgproto3.Backend
-	types       *pgtype.Map
-	session     *sqlgateway.Session
-	owner, from string
-	status      byte
-	wrote       bool // a statement since BEGIN may have changed something
-	prepared    map[string]*statement
-	found       [][3]string           // the tables that psql has found, by their OID
-	reads       map[string]*plainRead // by shapeOf
-	portals     map[string]*portal
-	cancel      atomic.Pointer[context.CancelFunc] // of the current message; other connections call it
+	sqlgateway.Admission
+	values
+	transaction
+	wire     *pgproto3.Backend
+	session  *sqlgateway.Session
+	from     string
+	watching sync.WaitGroup // the goroutines that close the socket
+
+	settings, initial map[string]string // PostgreSQL's, now and after the startup message
+	reported          map[string]string // those that the client knows
+
+	prepared map[string]*statement
+	found    [][3]string           // the tables that psql has found, by their OID
+	reads    map[string]*plainRead // by the shape of their pick
+	portals  map[string]*portal
+	cancel   atomic.Pointer[context.CancelCauseFunc] // of the current message; other connections call it
 }
 
 // portal is a statement with its parameters, and its result once it has begun.
@@ -55,6 +56,7 @@ type portal struct {
 func (p *portal) close() {
 	if p != nil && p.result != nil && p.result.close != nil {
 		p.result.close()
+		p.result.close = nil
 	}
 }
 
@@ -69,6 +71,11 @@ func refuse(code, format string, args ...any) error {
 	return &refusal{code: code, text: fmt.Sprintf(format, args...)}
 }
 
+var (
+	errCanceled = refuse("57014", "canceling statement due to user request")
+	errTimedOut = refuse("57014", "canceling statement due to statement timeout")
+)
+
 func (c *conn) report(severity string, err error) {
 	r, ok := errors.AsType[*refusal](err)
 	if !ok {
@@ -80,20 +87,29 @@ func (c *conn) report(severity string, err error) {
 	})
 }
 
-func (c *conn) notice(text string) {
-	c.wire.Send(&pgproto3.NoticeResponse{Severity: "WARNING", Code: "01000", Message: withoutNUL(text)})
+// notice takes the severity NOTICE or WARNING.
+func (c *conn) notice(severity, text string) {
+	code := "00000"
+	if severity == "WARNING" {
+		code = "01000"
+	}
+	c.wire.Send(&pgproto3.NoticeResponse{
+		Severity: severity, SeverityUnlocalized: severity, Code: code, Message: withoutNUL(text),
+	})
 }
 
 func (c *conn) interrupt() {
 	if cancel := c.cancel.Load(); cancel != nil {
-		(*cancel)()
+		(*cancel)(errCanceled)
 	}
 }
 
 func (c *conn) ready() error {
 	if c.status == idle {
 		c.closePortals()
+		c.wrote = false
 	}
+	c.reportSettings()
 	c.wire.Send(&pgproto3.ReadyForQuery{TxStatus: c.status})
 	return c.wire.Flush()
 }
@@ -121,7 +137,7 @@ func (c *conn) run(ctx context.Context) error {
 			return nil
 		case *pgproto3.Sync:
 			skipping, held, err = false, 0, c.ready()
-		case *pgproto3.Query:
+		case *pgproto3.Query, *pgproto3.FunctionCall: // No Sync follows these.
 			if !skipping {
 				c.attempt(ctx, message)
 				err = c.ready()
@@ -138,25 +154,40 @@ func (c *conn) run(ctx context.Context) error {
 
 // attempt handles a message, and sends its error if it has one.
 func (c *conn) attempt(ctx context.Context, message pgproto3.FrontendMessage) (ok bool) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	c.cancel.Store(&cancel)
-	err := c.handle(ctx, message)
+	var err error
+	if q, simple := message.(*pgproto3.Query); simple {
+		err = c.simpleQuery(ctx, q.String)
+	} else {
+		err = c.timed(ctx, func(ctx context.Context) error { return c.handle(ctx, message) })
+	}
 	if err == nil {
 		return true
 	}
-	if ctx.Err() != nil {
-		err = refuse("57014", "canceling statement due to user request")
-	}
 	c.closePortals()
+	c.abort()
 	c.report("ERROR", err)
 	return false
 }
 
+// timed runs a step of a statement under statement_timeout.
+func (c *conn) timed(ctx context.Context, step func(context.Context) error) error {
+	if timeout, _ := parseTimeout(c.settings[statementTimeout]); timeout > 0 {
+		var stop func()
+		ctx, stop = context.WithTimeoutCause(ctx, timeout, errTimedOut)
+		defer stop()
+	}
+	err := step(ctx)
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
 func (c *conn) handle(ctx context.Context, message pgproto3.FrontendMessage) error {
 	switch m := message.(type) {
-	case *pgproto3.Query:
-		return c.simpleQuery(ctx, m.String)
 	case *pgproto3.Parse:
 		return c.parse(m)
 	case *pgproto3.Bind:
@@ -165,11 +196,7 @@ func (c *conn) handle(ctx context.Context, message pgproto3.FrontendMessage) err
 		if m.ObjectType == 'S' {
 			return c.describeStatement(ctx, m.Name)
 		}
-		p, err := c.begun(ctx, m.Name)
-		if err == nil {
-			c.describe(p.result.columns, p.formats)
-		}
-		return err
+		return c.describePortal(ctx, m.Name)
 	case *pgproto3.Execute:
 		p, err := c.begun(ctx, m.Portal)
 		if err != nil {
@@ -192,21 +219,28 @@ func (c *conn) handle(ctx context.Context, message pgproto3.FrontendMessage) err
 	}
 }
 
-func (c *conn) simpleQuery(ctx context.Context, text string) (err error) {
+var errEncoding = refuse("22021", "the statement is not UTF-8")
+
+func (c *conn) simpleQuery(ctx context.Context, text string) error {
+	if !utf8.ValidString(text) {
+		return errEncoding
+	}
 	statements := split(text)
 	if len(statements) == 0 {
 		c.wire.Send(&pgproto3.EmptyQueryResponse{})
 	}
 	for _, s := range statements {
-		p := &portal{statement: s}
-		if p.result, err = c.execute(ctx, p); err != nil {
-			return err
-		}
-		if p.result.columns != nil {
-			c.describe(p.result.columns, nil)
-		}
-		err = c.send(ctx, p, 0)
-		p.close()
+		err := c.timed(ctx, func(ctx context.Context) (err error) {
+			p := &portal{statement: s}
+			if p.result, err = c.execute(ctx, p); err != nil {
+				return err
+			}
+			defer p.close()
+			if p.result.columns != nil {
+				c.describe(p.result.columns, nil)
+			}
+			return c.send(ctx, p, 0)
+		})
 		if err != nil {
 			return err
 		}
@@ -215,15 +249,20 @@ func (c *conn) simpleQuery(ctx context.Context, text string) (err error) {
 }
 
 func (c *conn) parse(m *pgproto3.Parse) error {
+	if m.Name == "" {
+		delete(c.prepared, "")
+	}
 	statements, size := split(m.Query), len(m.Query)
 	for _, s := range c.prepared {
 		size += len(s.text) + 4*len(s.oids)
 	}
 	s := new(statement)
 	switch {
+	case !utf8.ValidString(m.Query):
+		return errEncoding
 	case len(statements) > 1:
 		return refuse("42601", "a prepared statement cannot have several statements")
-	case m.Name != "" && c.prepared[m.Name] != nil:
+	case c.prepared[m.Name] != nil:
 		return refuse("42P05", "prepared statement %q already exists", m.Name)
 	case len(c.prepared) >= maxPrepared || size > maxPreparedText || len(m.Name) > 1024:
 		return refuse("54000", "a connection may prepare %d statements of %d MiB in all: DEALLOCATE some",
@@ -233,32 +272,60 @@ func (c *conn) parse(m *pgproto3.Parse) error {
 	}
 	s.oids = make([]uint32, max(s.highest, len(m.ParameterOIDs)))
 	copy(s.oids, m.ParameterOIDs)
+	for i, oid := range s.oids {
+		placeholder, err := c.parameter(oid, pgtype.TextFormatCode, nil)
+		if err != nil {
+			return refuse("0A000", "parameter $%d: %v", i+1, err)
+		}
+		placeholder.Value = []byte(sqljob.Placeholder)
+		s.placeholders = append(s.placeholders, placeholder)
+	}
 	c.prepared[m.Name] = s
 	c.wire.Send(&pgproto3.ParseComplete{})
 	return nil
 }
 
 func (c *conn) bind(m *pgproto3.Bind) error {
+	if m.DestinationPortal == "" {
+		c.portals[""].close()
+		delete(c.portals, "")
+	}
 	s := c.prepared[m.PreparedStatement]
 	switch {
 	case s == nil:
 		return refuse("26000", "prepared statement %q does not exist", m.PreparedStatement)
 	case len(m.Parameters) != len(s.oids):
 		return refuse("08P01", "%d values are given for %d parameters", len(m.Parameters), len(s.oids))
+	case c.portals[m.DestinationPortal] != nil:
+		return refuse("42P03", "portal %q already exists", m.DestinationPortal)
 	case len(c.portals) >= maxPortals:
 		return refuse("54000", "a connection may have %d open portals", maxPortals)
 	}
+	if err := checkFormats(m.ParameterFormatCodes, len(s.oids)); err != nil {
+		return err
+	}
 	p := &portal{statement: s, formats: slices.Clone(m.ResultFormatCodes)}
 	for i, raw := range m.Parameters {
-		value, err := decodeParameter(c.types, s.oids[i], formatAt(m.ParameterFormatCodes, i), raw)
+		value, err := c.parameter(s.oids[i], formatAt(m.ParameterFormatCodes, i), raw)
 		if err != nil {
 			return refuse("22P02", "parameter $%d: %v", i+1, err)
 		}
 		p.parameters = append(p.parameters, value)
 	}
-	c.portals[m.DestinationPortal].close()
 	c.portals[m.DestinationPortal] = p
 	c.wire.Send(&pgproto3.BindComplete{})
+	return nil
+}
+
+func checkFormats(formats []int16, values int) error {
+	if len(formats) > 1 && len(formats) != values {
+		return refuse("08P01", "%d formats are given for %d values", len(formats), values)
+	}
+	for _, format := range formats {
+		if format != pgtype.TextFormatCode && format != pgtype.BinaryFormatCode {
+			return refuse("08P01", "the format %d is neither text nor binary", format)
+		}
+	}
 	return nil
 }
 
@@ -288,7 +355,20 @@ func (c *conn) describeStatement(ctx context.Context, name string) error {
 	return nil
 }
 
-// begun returns a portal whose statement has run or runs. Describing one begins it too, which saves planning it twice.
+// describePortal begins a query, which saves planning it twice. Any other statement has no effect before Execute.
+func (c *conn) describePortal(ctx context.Context, name string) error {
+	if p := c.portals[name]; p != nil && !p.isQuery() {
+		c.describe(nil, nil)
+		return nil
+	}
+	p, err := c.begun(ctx, name)
+	if err == nil {
+		c.describe(p.result.columns, p.formats)
+	}
+	return err
+}
+
+// begun returns a portal whose statement has run or runs.
 func (c *conn) begun(ctx context.Context, name string) (_ *portal, err error) {
 	p := c.portals[name]
 	if p == nil {
@@ -300,13 +380,29 @@ func (c *conn) begun(ctx context.Context, name string) (_ *portal, err error) {
 	if p.result, err = c.execute(ctx, p); err != nil {
 		return nil, err
 	}
+	if !p.isQuery() {
+		return p, c.noticeRows(ctx, p.result)
+	}
 	same := func(a, b column) bool { return a.Name == b.Name && a.Type.oid() == b.Type.oid() }
-	if p.described && p.columns == nil {
-		p.result.columns = nil
-	} else if p.described && !slices.EqualFunc(p.columns, p.result.columns, same) {
+	if p.described && !slices.EqualFunc(p.columns, p.result.columns, same) {
 		return nil, refuse("0A000", "cached plan must not change result type: prepare it again, or CAST its parameters")
 	}
-	return p, nil
+	return p, checkFormats(p.formats, len(p.result.columns))
+}
+
+// noticeRows turns a result into notices, such as the job of an INSERT, which was described as having no rows.
+func (c *conn) noticeRows(ctx context.Context, r *result) error {
+	if r.columns == nil {
+		return nil
+	}
+	rows, err := r.all(ctx)
+	for _, row := range rows {
+		for i, value := range row {
+			c.notice("NOTICE", fmt.Sprint(r.columns[i].Name, ": ", value))
+		}
+	}
+	r.columns = nil
+	return err
 }
 
 func (c *conn) describe(columns []column, formats []int16) {
@@ -331,7 +427,13 @@ func (c *conn) send(ctx context.Context, p *portal, limit int) error {
 		c.wire.Send(&pgproto3.EmptyQueryResponse{})
 		return nil
 	}
-	out := pgproto3.DataRow{Values: make([][]byte, len(r.columns))}
+	if r.interrupt != nil {
+		defer context.AfterFunc(ctx, r.interrupt)()
+	}
+	out, oids := pgproto3.DataRow{Values: make([][]byte, len(r.columns))}, make([]uint32, len(r.columns))
+	for i, col := range r.columns {
+		oids[i] = col.Type.oid()
+	}
 	for ; r.columns != nil; sent++ {
 		if limit > 0 && sent == limit {
 			c.wire.Send(&pgproto3.PortalSuspended{})
@@ -339,20 +441,21 @@ func (c *conn) send(ctx context.Context, p *portal, limit int) error {
 		}
 		row, err := r.next(ctx)
 		if errors.Is(err, io.EOF) {
-			r.tag = fmt.Sprint("SELECT ", sent)
+			p.close()
+			r.tag, r.next = fmt.Sprint("SELECT ", sent), noRows
 			break
 		} else if err != nil {
 			return err
 		}
 		for i, value := range row {
-			if out.Values[i], err = encode(c.types, r.columns[i].Type.oid(), formatAt(p.formats, i), value); err != nil {
+			if out.Values[i], err = c.encode(out.Values[i][:0], oids[i], formatAt(p.formats, i), value); err != nil {
 				return fmt.Errorf("column %s: %w", r.columns[i].Name, err)
 			}
 			pending += len(out.Values[i]) + 4
 		}
 		c.wire.Send(&out)
 		if pending > flushBytes {
-			if pending, err = 0, c.wire.Flush(); err != nil {
+			if pending, err = 0, errors.Join(ctx.Err(), c.wire.Flush()); err != nil {
 				return err
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -18,8 +19,23 @@ import (
 type result struct {
 	tag     string
 	columns []column
-	next    func(context.Context) ([]any, error) // io.EOF at the end
-	close   func()                               // may be nil
+	next    func(context.Context) ([]any, error) // io.EOF at the end; the next call may overwrite the row
+	// These may be nil. interrupt ends a call of next that does not watch its context.
+	close, interrupt func()
+}
+
+func noRows(context.Context) ([]any, error) { return nil, io.EOF }
+
+func (r *result) all(ctx context.Context) (rows [][]any, _ error) {
+	for {
+		row, err := r.next(ctx)
+		if errors.Is(err, io.EOF) {
+			return rows, nil
+		} else if err != nil {
+			return nil, err
+		}
+		rows = append(rows, slices.Clone(row))
+	}
 }
 
 // table returns a result of text.
@@ -57,7 +73,7 @@ func resultColumns(all []sqljob.ResultColumn, updating bool) (columns []column, 
 
 // columnsOf describes a statement without running it.
 func (c *conn) columnsOf(ctx context.Context, s *statement) ([]column, error) {
-	if s.text == "" || isSessionCommand(s) {
+	if !s.isQuery() {
 		return nil, nil
 	}
 	r, err := c.answer(ctx, &portal{statement: s})
@@ -66,17 +82,20 @@ func (c *conn) columnsOf(ctx context.Context, s *statement) ([]column, error) {
 	} else if r != nil {
 		return r.columns, nil
 	}
-	planned := sqlgateway.Statement{Text: s.text}
-	for _, oid := range s.oids {
-		planned.Parameters = append(planned.Parameters, sqljob.Parameter{Type: parameterTypes[oid], Value: []byte("0")})
-	}
-	a, err := c.session.Plan(ctx, planned)
-	switch {
-	case err != nil:
+	read, err := c.recentRead(ctx, s)
+	if err != nil {
 		return nil, err
-	case a.Error != "":
-		return nil, s.mistake(a.Error)
-	case a.Command != nil && s.verb() == "SHOW": // Only the cluster knows its columns, and asking changes nothing.
+	} else if read != nil {
+		return read.columns, nil
+	}
+	if err := c.permit(ctx, s); err != nil {
+		return nil, err
+	}
+	a, err := c.plan(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	if a.Command != nil && s.verb() == "SHOW" { // Only the cluster knows its columns, and asking changes nothing.
 		if r, err = c.submit(ctx, &portal{statement: s}); err != nil {
 			return nil, err
 		}
@@ -85,32 +104,67 @@ func (c *conn) columnsOf(ctx context.Context, s *statement) ([]column, error) {
 	return resultColumns(a.Columns, a.Updating)
 }
 
+// plan checks a statement, whatever the values of its parameters.
+func (c *conn) plan(ctx context.Context, s *statement) (*sqljob.Answer, error) {
+	a, err := c.session.Plan(ctx, sqlgateway.Statement{Text: s.text, Parameters: s.placeholders})
+	if err == nil && a.Error != "" {
+		return nil, s.mistake(a.Error)
+	}
+	return a, err
+}
+
+// listsOrDescribes matches statements that only look at names. DESCRIBE of a string would read a file.
+var listsOrDescribes = regexp.MustCompile(`(?i)^(SHOW (TABLES|VIEWS|MATERIALIZED TABLES|TOPICS|JOBS|DATABASES|` +
+	`CATALOGS|CURRENT DATABASE|CURRENT CATALOG)|DESC(RIBE)? ((\w+|"[^"]+"|` + "`[^`]+`" + `)\.?)+)$`)
+
+// permit checks a statement that is no plain read. It precedes planning, which looks at the files that a query names.
+func (c *conn) permit(ctx context.Context, s *statement) error {
+	switch {
+	case !c.MaySubmit && !listsOrDescribes.MatchString(s.plain):
+		if s.pick != nil { // It names no file, and may only be misspelled.
+			if _, err := c.plan(ctx, s); err != nil {
+				return err
+			}
+		}
+		return refuse("42501", "this needs a token of role submit: role view can list and describe tables, and pick "+
+			"columns of a materialized table, with = on its whole key or a LIMIT")
+	case c.isReadOnly() && !s.isQuery() && !slices.Contains([]string{"SET", "RESET", "USE"}, s.verb()):
+		return refuse("25006", "cannot execute %s in a read-only transaction", s.verb())
+	}
+	return nil
+}
+
 func (c *conn) execute(ctx context.Context, p *portal) (*result, error) {
 	if p.text == "" {
 		return new(result), nil
 	}
-	if r, err := c.readAgain(ctx, p); r != nil || err != nil {
-		return r, err
+	if c.status == failed && !ends.MatchString(p.plain) {
+		return nil, refuse("25P02", "current transaction is aborted, commands ignored until end of transaction block")
 	}
-	if isSessionCommand(p.statement) {
-		return c.sessionCommand(p.statement)
+	for _, try := range [...]func(*conn, context.Context, *portal) (*result, error){
+		(*conn).readAgain, (*conn).transactionCommand, (*conn).sessionCommand, (*conn).answer, (*conn).read,
+	} {
+		if r, err := try(c, ctx, p); r != nil || err != nil {
+			return r, err
+		}
 	}
-	if r, err := c.answer(ctx, p); r != nil || err != nil {
-		return r, err
+	if err := c.permit(ctx, p.statement); err != nil {
+		return nil, err
 	}
-	reads := slices.Contains([]string{"SELECT", "WITH", "VALUES", "TABLE", "EXPLAIN", "SHOW", "DESCRIBE"}, p.verb())
-	if p.parameters != nil && !reads && p.verb() != "INSERT" {
+	if p.parameters != nil && !p.isQuery() && p.verb() != "INSERT" {
 		return nil, refuse("0A000", "only queries and INSERT take parameters")
 	}
-	if !reads {
-		clear(c.reads) // Names may get another meaning.
-	} else if r, err := c.read(ctx, p); r != nil || err != nil {
-		return r, err
+	c.Log.Info("PostgreSQL statement", "audit", true, "who", c.Owner, "from", c.from)
+	if p.isQuery() {
+		return c.submit(ctx, p)
 	}
-	c.Log.Info("PostgreSQL statement", "audit", true, "who", c.owner, "from", c.from)
+	clear(c.reads) // Names may get another meaning.
 	r, err := c.submit(ctx, p)
-	c.wrote = c.wrote || err == nil && !reads
-	return r, err
+	if err != nil {
+		return nil, err
+	}
+	c.wrote = true
+	return r, c.followZone()
 }
 
 // submit runs a statement in the gateway.
@@ -132,7 +186,7 @@ func (c *conn) submit(ctx context.Context, p *portal) (_ *result, err error) {
 		return nil, err
 	}
 	for _, warning := range page.Warnings {
-		c.notice(warning)
+		c.notice("WARNING", warning)
 	}
 	if !page.Query {
 		return textResult(p.verb(), page)
@@ -143,7 +197,7 @@ func (c *conn) submit(ctx context.Context, p *portal) (_ *result, err error) {
 		return nil, err
 	}
 	if page.Updating {
-		c.notice("this result is a changelog: its first column says which rows are " +
+		c.notice("WARNING", "this result is a changelog: its first column says which rows are "+
 			"added (+I, +U) and retracted (-U, -D)")
 	}
 	return r, nil
@@ -181,15 +235,16 @@ type pages struct {
 	token   int64
 	rest    string
 	columns []column
+	row     []any
 }
 
-func (p *pages) next(ctx context.Context) (row []any, err error) {
+func (p *pages) next(ctx context.Context) (_ []any, err error) {
 	for p.rest == "" {
 		if p.page.End {
 			return nil, io.EOF
 		}
 		if len(p.page.Rows) == 0 { // Only a write finds out that the client of a quiet query has left.
-			p.c.wire.Send(&pgproto3.ParameterStatus{Name: "server_encoding", Value: settings["server_encoding"]})
+			p.c.wire.Send(&pgproto3.ParameterStatus{Name: "server_encoding", Value: encoding})
 		}
 		if err := errors.Join(ctx.Err(), p.c.wire.Flush()); err != nil {
 			return nil, err
@@ -205,12 +260,13 @@ func (p *pages) next(ctx context.Context) (row []any, err error) {
 			return nil, err
 		}
 	}
+	p.row = p.row[:0]
 	if p.page.Updating {
-		row = append(row, [...]string{"+I", "-U", "+U", "-D"}[p.rest[0]])
+		p.row = append(p.row, [...]string{"+I", "-U", "+U", "-D"}[p.rest[0]])
 	}
 	p.rest = p.rest[1:]
 	for _, c := range p.columns {
-		row = append(row, c.Type.unpack(&p.rest))
+		p.row = append(p.row, p.c.unpack(c.Type, &p.rest))
 	}
-	return row, nil
+	return p.row, nil
 }

@@ -21,7 +21,7 @@ func shape(text string) *regexp.Regexp {
 	return regexp.MustCompile("^" + holes.Replace(regexp.QuoteMeta(text)) + "$")
 }
 
-// catalogQueries are those that psql sends to the version of PostgreSQL in settings.
+// catalogQueries are those that psql sends to serverVersion.
 var catalogQueries = []catalogQuery{
 	{shape(`SELECT n.nspname as "Schema", c.relname as "Name", CASE c.relkind … as "Owner" FROM pg_catalog.pg_class c ` +
 		`… WHERE c.relkind IN (¶) AND n.nspname <> 'pg_catalog' AND n.nspname !~ '^pg_toast' AND n.nspname <> ` +
@@ -46,7 +46,7 @@ var catalogQueries = []catalogQuery{
 func (*conn) none(context.Context, []string) (*result, error) { return table([]string{"none"}), nil }
 
 func (*conn) listCatalogs(context.Context, []string) (*result, error) {
-	return table([]string{"Name", "Owner", "Encoding"}, []any{databaseName, nil, settings["server_encoding"]}), nil
+	return table([]string{"Name", "Owner", "Encoding"}, []any{databaseName, nil, encoding}), nil
 }
 
 // tables returns the schema, name and kind of the session's tables and views, and of the topics that they do not hide.

@@ -1,5 +1,5 @@
 // Package pgwire serves the sessions of the SQL gateway in PostgreSQL's protocol. A connection is a session, and
-// belongs to one goroutine.
+// belongs to one goroutine. Of the SQL engine it links only the packages for values, not the planner.
 package pgwire
 
 import (
@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"sync"
 	"time"
@@ -39,7 +40,10 @@ func Serve(ctx context.Context, l net.Listener, h sqlgateway.Host) {
 	open := make(chan struct{}, h.MaxConnections+maxStarting)
 	var running sync.WaitGroup
 	defer running.Wait()
-	context.AfterFunc(ctx, func() { _ = l.Close() })
+	running.Go(func() {
+		<-ctx.Done()
+		_ = l.Close()
+	})
 	for ctx.Err() == nil {
 		socket, err := l.Accept()
 		if err != nil {
@@ -59,10 +63,14 @@ func Serve(ctx context.Context, l net.Listener, h sqlgateway.Host) {
 }
 
 func (s *server) serve(ctx context.Context, socket net.Conn) {
+	c := &conn{server: s, values: values{types: pgtype.NewMap()}, from: socket.RemoteAddr().String()}
+	defer c.watching.Wait()
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	context.AfterFunc(ctx, func() { _ = socket.Close() })
-	c := &conn{server: s, types: pgtype.NewMap(), from: socket.RemoteAddr().String(), status: idle}
+	c.watching.Go(func() {
+		<-ctx.Done()
+		_ = socket.Close()
+	})
 	defer func() {
 		if p := recover(); p != nil { // Rows come from workers, which run the code of users.
 			s.Log.Error("a PostgreSQL connection has failed", "from", c.from, "panic", p)
@@ -151,15 +159,17 @@ func (c *conn) start(ctx context.Context, socket net.Conn, end func()) error {
 	if hello == nil {
 		return err
 	}
-	if hello.ProtocolVersion != pgproto3.ProtocolVersion30 {
-		c.wire.Send(&pgproto3.NegotiateProtocolVersion{NewestMinorProtocol: pgproto3.ProtocolVersion30})
+	if unknown := protocolOptions(hello); hello.ProtocolVersion != pgproto3.ProtocolVersion30 || unknown != nil {
+		c.wire.Send(&pgproto3.NegotiateProtocolVersion{
+			NewestMinorProtocol: pgproto3.ProtocolVersion30, UnrecognizedOptions: unknown,
+		})
 	}
 	token, err := c.password()
 	if err != nil {
 		return err
 	}
-	owner, over, err := c.Admit(ctx, token)
-	c.Log.Info("PostgreSQL connection", "audit", true, "who", owner, "from", c.from, "error", err)
+	c.Admission, err = c.Admit(ctx, token)
+	c.Log.Info("PostgreSQL connection", "audit", true, "who", c.Owner, "from", c.from, "error", err)
 	if err != nil && core.KindOf(err) == core.Unavailable {
 		return refuse("57P03", "%v", err) // At this code, libpq tries the next host.
 	} else if err != nil {
@@ -172,21 +182,26 @@ func (c *conn) start(ctx context.Context, socket net.Conn, end func()) error {
 		return refuse("53300", "%d clients are connected, which is sql-gateway.postgres.max-connections",
 			c.MaxConnections)
 	}
+	if c.settings, err = startupSettings(hello); err != nil {
+		return err
+	}
 	// A query of bounded tables then has only its final rows.
 	automatic := map[string]string{conf.ExecutionRuntimeMode.Key: "automatic"}
-	if c.session, err = c.Gateway.Open(owner, automatic); err != nil {
+	maps.Copy(automatic, zoneProperty(c.settings))
+	if c.session, err = c.Gateway.Open(c.Owner, automatic); err != nil {
 		return err
 	}
 	defer c.session.Close()
+	defer c.closePortals()
 	c.session.Pin()
 	slow.Stop()
-	go func() { // It ends with the connection.
+	c.watching.Go(func() {
 		select {
-		case <-over:
+		case <-c.Over:
 			end()
 		case <-ctx.Done():
 		}
-	}()
+	})
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // It never fails.
 	key := pgproto3.BackendKeyData{
@@ -194,12 +209,13 @@ func (c *conn) start(ctx context.Context, socket net.Conn, end func()) error {
 	}
 	c.byKey.Store(cancelKey(key.ProcessID, key.SecretKey), c)
 	defer c.byKey.Delete(cancelKey(key.ProcessID, key.SecretKey))
-	c.owner, c.prepared, c.portals = owner, map[string]*statement{}, map[string]*portal{}
-	c.reads = map[string]*plainRead{}
-	c.wire.Send(&pgproto3.AuthenticationOk{})
-	for name, value := range settings {
-		c.wire.Send(&pgproto3.ParameterStatus{Name: name, Value: value})
+	c.prepared, c.portals, c.reads = map[string]*statement{}, map[string]*portal{}, map[string]*plainRead{}
+	c.status, c.reported = idle, map[string]string{}
+	if err := c.followZone(); err != nil {
+		return err
 	}
+	c.initial = maps.Clone(c.settings)
+	c.wire.Send(&pgproto3.AuthenticationOk{})
 	c.wire.Send(&key)
 	return c.run(ctx)
 }

@@ -2,9 +2,13 @@ package pgwire
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
+
+	"github.com/flink-go/flink-go/internal/control/sqljob"
 )
 
 // statement is one statement of a client.
@@ -13,10 +17,12 @@ type statement struct {
 	plain   string // as it was sent, without comments, and with single spaces outside quotes
 	offset  int    // the characters before it in its message
 	highest int    // the greatest n of its $n
+	pick    *pick  // nil unless it looks like a plain read
 
-	oids      []uint32
-	described bool
-	columns   []column // with which it was described
+	oids         []uint32
+	placeholders []sqljob.Parameter // with the types of oids
+	described    bool
+	columns      []column // with which it was described
 }
 
 var token = regexp.MustCompile("(?s)--[^\n]*|/\\*.*?\\*/|'(?:[^']|'')*'|`(?:[^`]|``)*`|" +
@@ -25,11 +31,13 @@ var token = regexp.MustCompile("(?s)--[^\n]*|/\\*.*?\\*/|'(?:[^']|'')*'|`(?:[^`]
 // split cuts a message at its semicolons, and turns double quotes into Flink's backticks.
 func split(message string) (all []*statement) {
 	var text, plain strings.Builder
+	var tokens []string // without spaces and comments, but with hints
 	s, characters := new(statement), 0
 	finish := func() {
 		if s.text, s.plain = text.String(), strings.TrimSpace(plain.String()); s.plain != "" {
-			all = append(all, s)
+			s.pick, all = pickOf(tokens, s.highest), append(all, s)
 		}
+		tokens = tokens[:0]
 		text.Reset()
 		plain.Reset()
 		s = &statement{offset: characters}
@@ -40,7 +48,8 @@ func split(message string) (all []*statement) {
 			finish()
 			continue
 		}
-		if strings.TrimSpace(t) != "" && !strings.HasPrefix(t, "--") && !strings.HasPrefix(t, "/*") {
+		blank := strings.TrimSpace(t) == "" || strings.HasPrefix(t, "--") || strings.HasPrefix(t, "/*")
+		if !blank {
 			plain.WriteString(t)
 		} else if !strings.HasSuffix(plain.String(), " ") {
 			plain.WriteByte(' ')
@@ -50,6 +59,9 @@ func split(message string) (all []*statement) {
 		} else if n, err := strconv.ParseUint(t[1:], 10, 16); err == nil && t[0] == '$' {
 			s.highest = max(s.highest, int(n))
 		}
+		if !blank || strings.HasPrefix(t, "/*+") {
+			tokens = append(tokens, t)
+		}
 		text.WriteString(t)
 	}
 	finish()
@@ -58,8 +70,15 @@ func split(message string) (all []*statement) {
 
 // verb returns the first word in upper case.
 func (s *statement) verb() string {
-	word, _, _ := strings.Cut(strings.TrimLeft(s.plain, "( "), " ")
-	return strings.ToUpper(word)
+	text := strings.TrimLeft(s.plain, "( ")
+	return strings.ToUpper(strings.TrimSuffix(text, strings.TrimLeftFunc(text, unicode.IsLetter)))
+}
+
+var queryVerbs = strings.Fields("SELECT WITH VALUES TABLE EXPLAIN SHOW DESCRIBE DESC")
+
+// isQuery reports whether a statement has rows and changes nothing.
+func (s *statement) isQuery() bool {
+	return slices.Contains(queryVerbs, s.verb()) || strings.EqualFold(s.plain, "SET")
 }
 
 var located = regexp.MustCompile(`(?s)^statement:(\d+):(\d+): (.*)\n.*\n *\^$`)

@@ -1,21 +1,23 @@
 package pgwire
 
 import (
-	"encoding/binary"
+	"bytes"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"math"
-	"math/big"
-	"strconv"
-	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/flink-go/flink-go/internal/control/sqljob"
+	"github.com/flink-go/flink-go/internal/sql/decimal"
+	"github.com/flink-go/flink-go/internal/sql/types"
+	"github.com/flink-go/flink-go/internal/sql/vector"
 )
+
+// values converts between the values of SQL and those of a connection.
+type values struct {
+	types *pgtype.Map
+	zone  *time.Location // in which instants are spelled
+}
 
 type column struct {
 	Name string
@@ -25,6 +27,7 @@ type column struct {
 // dataType is a type as the gateway describes it.
 type dataType struct {
 	Type                            string
+	Precision                       int
 	Scale                           int32
 	ElementType, KeyType, ValueType *dataType
 	Fields                          []column
@@ -42,65 +45,42 @@ var oids = map[string]uint32{
 
 func (t *dataType) oid() uint32 { return oids[t.Type] }
 
-// The tags of packed values. The SQL engine defines that form, which checkpoints store.
-const (
-	packedNull = iota
-	packedInt
-	packedWide
-	packedFloat
-	packedString
-)
-
 // unpack takes a packed value from src, and returns it as pgtype can encode it.
-func (t *dataType) unpack(src *string) any {
-	take := func(n int) (taken string) {
-		taken, *src = (*src)[:n], (*src)[n:]
-		return taken
-	}
-	word := func() uint64 { return binary.LittleEndian.Uint64([]byte(take(8))) }
-	switch take(1)[0] {
-	case packedNull:
+func (c *values) unpack(t *dataType, src *string) any {
+	v, rest := vector.Unpack(*src)
+	if *src = rest; v.Null {
 		return nil
-	case packedInt:
-		return t.ofInt(int64(word()))
-	case packedWide:
-		low, high := new(big.Int).SetUint64(word()), big.NewInt(int64(word()))
-		return pgtype.Numeric{Int: low.Add(low, high.Lsh(high, 64)), Exp: -t.Scale, Valid: true}
-	case packedFloat:
-		if t.Type == "FLOAT" {
-			return float32(math.Float64frombits(word()))
-		}
-		return math.Float64frombits(word())
 	}
-	n, width := binary.Uvarint([]byte((*src)[:min(len(*src), binary.MaxVarintLen64)]))
-	take(width)
-	return t.ofString(take(int(n)))
-}
-
-func (t *dataType) ofInt(n int64) any {
 	switch t.oid() {
+	case pgtype.Int2OID, pgtype.Int4OID, pgtype.Int8OID:
+		return v.Int
 	case pgtype.BoolOID:
-		return n != 0
+		return v.Int != 0
+	case pgtype.Float4OID:
+		return float32(v.Float)
+	case pgtype.Float8OID:
+		return v.Float
 	case pgtype.NumericOID:
-		return pgtype.Numeric{Int: big.NewInt(n), Exp: -t.Scale, Valid: true}
+		class := vector.ClassOf(types.DecimalOf(t.Precision, int(t.Scale)))
+		return pgtype.Numeric{Int: decimal.Of(class, v).Big(), Exp: -t.Scale, Valid: true}
 	case pgtype.DateOID:
-		return time.Unix(n*24*60*60, 0).UTC()
+		return time.Unix(v.Int*24*60*60, 0).UTC()
 	case pgtype.TimeOID:
-		return pgtype.Time{Microseconds: n, Valid: true}
+		return pgtype.Time{Microseconds: v.Int, Valid: true}
 	case pgtype.TimestampOID, pgtype.TimestamptzOID:
-		return time.UnixMicro(n).UTC()
+		return time.UnixMicro(v.Int).UTC()
 	case pgtype.IntervalOID:
 		if t.Type == "INTERVAL_YEAR_MONTH" {
-			return pgtype.Interval{Months: int32(n), Valid: true}
+			return pgtype.Interval{Months: int32(v.Int), Valid: true}
 		}
-		return pgtype.Interval{Microseconds: n, Valid: true}
+		return pgtype.Interval{Microseconds: v.Int, Valid: true}
 	default:
-		return n
+		return c.ofString(t, v.Str)
 	}
 }
 
 // ofString returns a nested value as JSON would hold it. A map is a list of pairs, since its keys have any type.
-func (t *dataType) ofString(s string) any {
+func (c *values) ofString(t *dataType, s string) any {
 	items := []any{}
 	switch t.Type {
 	case "BINARY", "VARBINARY":
@@ -110,20 +90,20 @@ func (t *dataType) ofString(s string) any {
 	case "ROW":
 		fields := map[string]any{}
 		for _, f := range t.Fields {
-			fields[f.Name] = f.Type.unpack(&s)
+			fields[f.Name] = c.unpackJSON(f.Type, &s)
 		}
 		return fields
 	case "ARRAY":
 		for s != "" {
-			items = append(items, t.ElementType.unpack(&s))
+			items = append(items, c.unpackJSON(t.ElementType, &s))
 		}
 	case "MAP":
 		for s != "" {
-			items = append(items, []any{t.KeyType.unpack(&s), t.ValueType.unpack(&s)})
+			items = append(items, []any{c.unpackJSON(t.KeyType, &s), c.unpackJSON(t.ValueType, &s)})
 		}
 	case "MULTISET":
 		for s != "" {
-			items = append(items, []any{t.ElementType.unpack(&s), (&dataType{Type: "INTEGER"}).unpack(&s)})
+			items = append(items, []any{c.unpackJSON(t.ElementType, &s), c.unpack(&dataType{Type: "INTEGER"}, &s)})
 		}
 	default:
 		return s
@@ -131,56 +111,47 @@ func (t *dataType) ofString(s string) any {
 	return items
 }
 
-const timestampLayout = "2006-01-02 15:04:05.999999"
+// unpackJSON is unpack for a part of a nested value. What JSON has no form for becomes its text.
+func (c *values) unpackJSON(t *dataType, src *string) any {
+	value, fits := c.unpack(t, src), true
+	switch v := value.(type) {
+	case float32:
+		fits = math.Abs(float64(v)) <= math.MaxFloat64
+	case float64:
+		fits = math.Abs(v) <= math.MaxFloat64
+	case time.Time, pgtype.Time, pgtype.Interval, []byte:
+		fits = false
+	}
+	if fits {
+		return value
+	}
+	text, _ := c.encode(nil, t.oid(), pgtype.TextFormatCode, value) // These types always have a text.
+	return string(text)
+}
 
-// encode returns nil only for NULL.
-func encode(m *pgtype.Map, oid uint32, format int16, value any) ([]byte, error) {
+// encode appends a value to an empty buffer. It returns nil only for NULL.
+func (c *values) encode(buffer []byte, oid uint32, format int16, value any) ([]byte, error) {
+	if buffer == nil {
+		buffer = []byte{}
+	}
 	if at, ok := value.(time.Time); ok && oid == pgtype.TimestamptzOID && format == pgtype.TextFormatCode {
-		return []byte(at.Format(timestampLayout + "-07")), nil // Not all clients read the Z of pgtype.
+		return appendInstant(buffer, at.In(c.zone)), nil
 	}
-	return m.Encode(oid, format, value, []byte{})
+	encoded, err := c.types.Encode(oid, format, value, buffer)
+	isFloat := oid == pgtype.Float4OID || oid == pgtype.Float8OID
+	if isFloat && format == pgtype.TextFormatCode && bytes.HasSuffix(encoded, []byte("Inf")) { // as Go spells it
+		encoded = append(bytes.TrimPrefix(encoded, []byte("+")), "inity"...)
+	}
+	return encoded, err
 }
 
-// parameterTypes are the types that a client may declare, as DDL has them.
-var parameterTypes = map[uint32]string{
-	0: "", pgtype.UnknownOID: "", pgtype.TextOID: "STRING", pgtype.VarcharOID: "STRING", pgtype.BoolOID: "BOOLEAN",
-	pgtype.Int2OID: "INT", pgtype.Int4OID: "INT", pgtype.Int8OID: "BIGINT", pgtype.Float4OID: "FLOAT",
-	pgtype.Float8OID: "DOUBLE", pgtype.NumericOID: "DECIMAL(38, 0)", pgtype.DateOID: "DATE",
-	pgtype.TimestampOID: "TIMESTAMP(6)",
-}
-
-func decodeParameter(m *pgtype.Map, oid uint32, format int16, raw []byte) (p sqljob.Parameter, err error) {
-	var known bool
-	if p.Type, known = parameterTypes[oid]; !known {
-		return p, fmt.Errorf("the type with OID %d is not supported: send text, and CAST it", oid)
+// appendInstant replaces the text of pgtype, which is in UTC, and has a Z that not all clients read.
+func appendInstant(buffer []byte, at time.Time) []byte {
+	layout := "2006-01-02 15:04:05.999999-07"
+	if _, offset := at.Zone(); offset%60 != 0 {
+		layout += ":00:00"
+	} else if offset%3600 != 0 {
+		layout += ":00"
 	}
-	if raw == nil {
-		return p, nil
-	}
-	text := string(raw)
-	if p.Type != "" {
-		t, _ := m.TypeForOID(oid)
-		value, err := t.Codec.DecodeDatabaseSQLValue(m, oid, format, raw)
-		if err != nil {
-			return p, err
-		}
-		switch v := value.(type) {
-		case time.Time:
-			text = v.Format(timestampLayout)
-		case float64:
-			text = strconv.FormatFloat(v, 'g', -1, 64)
-		default:
-			text = fmt.Sprint(v)
-		}
-	} else if format != pgtype.TextFormatCode {
-		return p, errors.New("a binary value needs a declared type")
-	}
-	if !utf8.ValidString(text) {
-		return p, errors.New("it is not UTF-8")
-	}
-	if _, fraction, _ := strings.Cut(text, "."); oid == pgtype.NumericOID {
-		p.Type = fmt.Sprintf("DECIMAL(38, %d)", len(fraction))
-	}
-	p.Value = append([]byte{}, text...)
-	return p, nil
+	return at.AppendFormat(buffer, layout)
 }

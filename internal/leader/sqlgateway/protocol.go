@@ -20,8 +20,16 @@ type Host struct {
 	TLS            *tls.Config // if not nil, clients must use it
 	NeedsToken     bool
 	MaxConnections int
-	// Admit names the owner of a token that may run SQL here and now. over is closed when the leader changes.
-	Admit func(ctx context.Context, token string) (owner string, over <-chan struct{}, err error)
+	// Admit checks that a token may use SQL here and now.
+	Admit func(ctx context.Context, token string) (Admission, error)
+}
+
+// Admission is what a client may do.
+type Admission struct {
+	Owner string
+	// MaySubmit is false for a client that may only read materialized tables, and list and describe tables.
+	MaySubmit bool
+	Over      <-chan struct{} // closed when the leader changes
 }
 
 // Pin keeps a session open until Close, however long it is idle.

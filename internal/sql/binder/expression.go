@@ -63,6 +63,9 @@ func (s *scope) bind(e *syntax.Expr) *expr.Expr {
 		if e.Text == "TRY_CAST" {
 			return must(expr.TryCast(s.settings.Settings, s.expr(e.Args[0]), e.Type))(e.Pos)
 		}
+		if e.Args[0].Kind == syntax.Untyped {
+			return s.parameterAs(e.Pos, e.Args[0].Text, e.Type)
+		}
 		return must(expr.Cast(s.settings.Settings, s.expr(e.Args[0]), e.Type))(e.Pos)
 	case syntax.Field:
 		return field(e.Pos, s.expr(e.Args[0]), e.Text)

@@ -5,33 +5,71 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/expr"
+	"github.com/flink-go/flink-go/internal/sql/pgtext"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
+	"github.com/flink-go/flink-go/internal/sql/types"
+	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
 var (
-	numberOperators = strings.Fields("= <> < <= > >= + - * / % IN BETWEEN")
-	numberText      = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
+	comparisonOperators = strings.Split("=,<>,<,<=,>,>=,IN,BETWEEN,BETWEEN SYMMETRIC,IS NOT DISTINCT FROM", ",")
+	arithmeticOperators = strings.Fields("+ - * / %")
+	numberText          = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$`)
 )
 
-// operands binds the arguments of a call. A parameter without a type is a number if an operator joins it with one.
+// operands binds the arguments of a call. A parameter without a type is a number if an operator joins it with one, and
+// has the type of any other value with which it is compared.
 func (s *scope) operands(e *syntax.Expr) []*expr.Expr {
 	args := mapped(e.Args, s.expr)
-	if !slices.Contains(numberOperators, e.Text) ||
-		!slices.ContainsFunc(args, func(arg *expr.Expr) bool { return arg.Type.IsNumeric() }) {
-		return args
-	}
+	compares := slices.Contains(comparisonOperators, e.Text)
+	other := slices.IndexFunc(args, func(arg *expr.Expr) bool {
+		if compares {
+			return !arg.Type.IsText() && arg.Type.Kind != types.Null
+		}
+		return arg.Type.IsNumeric() && slices.Contains(arithmeticOperators, e.Text)
+	})
 	for i, arg := range e.Args {
-		if arg.Kind == syntax.Untyped {
+		switch {
+		case arg.Kind != syntax.Untyped || other < 0:
+		case args[other].Type.IsNumeric():
 			args[i] = asNumber(arg)
+		default:
+			args[i] = s.parameterAs(arg.Pos, arg.Text, uncut(args[other].Type, arg.Pos))
 		}
 	}
 	return args
 }
 
-func asNumber(parameter *syntax.Expr) *expr.Expr {
-	if !numberText.MatchString(parameter.Text) {
-		fail(parameter.Pos, "this parameter must be a number, not %.40q", parameter.Text)
+// uncut returns a type of the same kind that keeps all of a parameter's value.
+func uncut(t types.Type, at syntax.Pos) types.Type {
+	switch {
+	case t.Kind == types.Binary || t.Kind == types.Varbinary:
+		return types.Bytes()
+	case t.Kind == types.Time || t.IsTimestamp():
+		return types.Type{Kind: t.Kind, Precision: 6}
+	case t.IsNested():
+		fail(at, "this parameter needs a type: CAST it")
 	}
-	return must(expr.Number(parameter.Text))(parameter.Pos)
+	return t
+}
+
+func asNumber(parameter *syntax.Expr) *expr.Expr {
+	text := parameter.Text
+	if text == sqljob.Placeholder {
+		text = "0"
+	}
+	if !numberText.MatchString(text) {
+		fail(parameter.Pos, "this parameter must be a number, not %.40q", text)
+	}
+	return must(expr.Number(text))(parameter.Pos)
+}
+
+// parameterAs returns the value of a parameter as a literal.
+func (s *scope) parameterAs(at syntax.Pos, text string, t types.Type) *expr.Expr {
+	if text == sqljob.Placeholder {
+		return expr.Literal(t, vector.Value{Null: t.IsNested() || t.Kind == types.Variant})
+	}
+	return expr.Literal(t, must(pgtext.Parse(t, text, s.settings.Zone))(at))
 }

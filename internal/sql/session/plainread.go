@@ -63,7 +63,7 @@ func isColumn(e *syntax.Expr, name string) bool {
 
 var parameterName = regexp.MustCompile(`^\$(\d+)\b`)
 
-// wholeKey returns nil unless a condition is one equality for each column of the primary key.
+// wholeKey returns nil unless a condition is one equality with a parameter for each column of the primary key.
 func (p *Plan) wholeKey(t *syntax.CreateTable, where *syntax.Expr) (key []sqljob.KeyPart) {
 	terms := []*syntax.Expr{where}
 	if where.Kind == syntax.Call && where.Text == "AND" {
@@ -84,14 +84,10 @@ func (p *Plan) wholeKey(t *syntax.CreateTable, where *syntax.Expr) (key []sqljob
 		value := terms[i].Args[1]
 		named := parameterName.FindStringSubmatch(p.source.Text[value.Pos:])
 		suits := value.Type.IsInteger() && part.Integer || value.Type.IsText() && !part.Integer
-		switch {
-		case named != nil && (value.Kind == syntax.Untyped || value.Kind == syntax.Cast && suits):
-			part.Parameter, _ = strconv.Atoi(named[1]) // The parser has read it.
-		case value.Kind == syntax.Number && part.Integer, value.Kind == syntax.String && !part.Integer:
-			part.Literal = value.Text
-		default:
+		if named == nil || value.Kind != syntax.Untyped && (value.Kind != syntax.Cast || !suits) {
 			return nil
 		}
+		part.Parameter, _ = strconv.Atoi(named[1]) // The parser has read it.
 		key = append(key, part)
 	}
 	return key

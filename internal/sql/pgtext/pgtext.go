@@ -1,0 +1,166 @@
+// Package pgtext reads values in the text forms in which PostgreSQL's drivers send parameters. Its functions are pure.
+package pgtext
+
+import (
+	"encoding/hex"
+	"errors"
+	"math/big"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/flink-go/flink-go/internal/sql/calendar"
+	"github.com/flink-go/flink-go/internal/sql/display"
+	"github.com/flink-go/flink-go/internal/sql/types"
+	"github.com/flink-go/flink-go/internal/sql/vector"
+)
+
+// Parse converts text to a type. An instant without an offset is in zone.
+func Parse(t types.Type, text string, zone *time.Location) (v vector.Value, err error) {
+	switch {
+	case t.Kind == types.Date || t.Kind == types.Time || t.IsTimestamp():
+		return parseTime(t, text, zone)
+	case t.Kind == types.Binary || t.Kind == types.Varbinary:
+		v.Str, err = parseBytes(text)
+		v.Str = display.Fit(t, v.Str)
+	case t.Kind == types.IntervalMonths || t.Kind == types.IntervalDayTime:
+		v.Int, err = parseInterval(text, t.Kind == types.IntervalMonths)
+	case t.Kind == types.Array && !t.Elem.IsNested():
+		v.Str, err = parseArray(*t.Elem, text, zone)
+	case t.IsFloat() && notFinite.MatchString(text):
+		v.Float, err = strconv.ParseFloat(text, 64)
+	default:
+		return display.Parse(t, text, zone)
+	}
+	if err != nil {
+		return v, &display.ParseError{Text: text, Type: t, Reason: err}
+	}
+	return v, nil
+}
+
+var notFinite = regexp.MustCompile(`(?i)^(nan|[+-]?inf(inity)?)$`)
+
+func parseBytes(text string) (string, error) {
+	if digits, isHex := strings.CutPrefix(text, `\x`); isHex {
+		raw, err := hex.DecodeString(digits)
+		return string(raw), err
+	}
+	if strings.Contains(text, `\`) {
+		return "", errors.New(`expected \x and hexadecimal digits`)
+	}
+	return text, nil
+}
+
+var dateTimeOffset = regexp.MustCompile(
+	`^(\d{4}-\d\d?-\d\d?)?[ T]?(\d\d?:\d\d)?(:\d\d(?:\.\d+)?)? ?(Z|([+-])(\d\d)(?::?(\d\d))?(?::(\d\d))?)?$`)
+
+// parseTime ignores the offset unless the type is an instant, as PostgreSQL does.
+func parseTime(t types.Type, text string, zone *time.Location) (vector.Value, error) {
+	m := dateTimeOffset.FindStringSubmatch(text)
+	if m == nil {
+		return vector.Value{}, &display.ParseError{
+			Text: text, Type: t, Reason: errors.New("expected a form such as 2024-02-29 13:00:00.5+01"),
+		}
+	}
+	date, clock := m[1], m[2]+m[3]
+	if m[2] != "" && m[3] == "" {
+		clock += ":00"
+	}
+	if m[4] != "" {
+		seconds := 0
+		for _, field := range m[6:] {
+			n, _ := strconv.Atoi(field) // A missing one is 0.
+			seconds = 60*seconds + n
+		}
+		if m[5] == "-" {
+			seconds = -seconds
+		}
+		zone = time.FixedZone("", seconds)
+	}
+	if t.Kind == types.Time {
+		date = ""
+	}
+	return display.Parse(t, strings.TrimSpace(date+" "+clock), zone)
+}
+
+var (
+	intervalPart = regexp.MustCompile(
+		`^([+-]?)(?:(\d+):(\d\d)(?::(\d\d(?:\.\d+)?))?|(\d+(?:\.\d+)?) *([a-z]+?)s?\b) *`)
+	monthsIn = map[string]int64{"year": 12, "mon": 1, "month": 1}
+	microsIn = map[string]int64{
+		"week": calendar.Week, "day": calendar.Day, "hour": calendar.Hour, "min": calendar.Minute,
+		"minute": calendar.Minute, "sec": calendar.Second, "second": calendar.Second,
+		"millisecond": calendar.Millisecond, "microsecond": 1,
+	}
+)
+
+// parseInterval returns months or microseconds.
+func parseInterval(text string, ofMonths bool) (int64, error) {
+	var months, micros big.Rat
+	add := func(total *big.Rat, amount string, unit int64) {
+		if x, ok := new(big.Rat).SetString(amount); ok { // The seconds may be missing.
+			total.Add(total, x.Mul(x, big.NewRat(unit, 1)))
+		}
+	}
+	for rest := strings.ToLower(strings.TrimSpace(text)); ; {
+		m := intervalPart.FindStringSubmatch(rest)
+		switch {
+		case m == nil || m[6] != "" && monthsIn[m[6]]+microsIn[m[6]] == 0:
+			return 0, errors.New("expected a form such as 2 days 01:30:00")
+		case m[6] == "":
+			add(&micros, m[1]+m[2], calendar.Hour)
+			add(&micros, m[1]+m[3], calendar.Minute)
+			add(&micros, m[1]+m[4], calendar.Second)
+		default:
+			add(&months, m[1]+m[5], monthsIn[m[6]])
+			add(&micros, m[1]+m[5], microsIn[m[6]])
+		}
+		if rest = rest[len(m[0]):]; rest == "" {
+			break
+		}
+	}
+	total, other, bits := &micros, &months, 62
+	if ofMonths {
+		total, other, bits = &months, &micros, 31
+	}
+	switch {
+	case other.Sign() != 0:
+		return 0, errors.New("an interval has either years and months, or days and a time")
+	case !total.IsInt() || total.Num().BitLen() > bits:
+		return 0, errors.New("it is too long or too precise")
+	}
+	return total.Num().Int64(), nil
+}
+
+var (
+	arrayElement = regexp.MustCompile(`(?s)^\s*(?:"((?:[^"\\]|\\.)*)"|([^{}",\\]+?))\s*(?:,|(\}$))`)
+	escaped      = regexp.MustCompile(`(?s)\\(.)`)
+	errArray     = errors.New(`expected one dimension, such as {1,NULL,"a b"}`)
+)
+
+// parseArray returns the packed elements.
+func parseArray(element types.Type, text string, zone *time.Location) (string, error) {
+	rest, opened := strings.CutPrefix(text, "{")
+	if !opened {
+		return "", errArray
+	}
+	var packed []byte
+	for ended := rest == "}"; !ended; {
+		m := arrayElement.FindStringSubmatch(rest)
+		if m == nil {
+			return "", errArray
+		}
+		v, err := vector.Value{Null: true}, error(nil)
+		if !strings.EqualFold(m[2], "NULL") {
+			v, err = Parse(element, escaped.ReplaceAllString(m[1], "$1")+m[2], zone)
+		} else if element.NotNull {
+			err = errors.New("an element is NULL")
+		}
+		if err != nil {
+			return "", err
+		}
+		packed, rest, ended = vector.Pack(packed, vector.ClassOf(element), v), rest[len(m[0]):], m[3] != ""
+	}
+	return string(packed), nil
+}
