@@ -16,6 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/internal/client/tablereader"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -28,17 +31,18 @@ const bankAccounts = 3000
 // Each transaction credits some accounts and debits others. A table joins the two, and is read all the time.
 func TestReadsOfTransfersSumToZero(t *testing.T) {
 	t.Parallel()
-	for _, backend := range []string{"hashmap", "pebble"} {
+	for backend, jobManagers := range map[string]int{"hashmap": 3, "pebble": 1} {
 		t.Run(backend, func(t *testing.T) {
 			t.Parallel()
-			readTransfers(t, backend)
+			readTransfers(t, backend, jobManagers)
 		})
 	}
 }
 
-func newBank(t *testing.T) *shop {
-	s := &shop{chain: &chain{t: t}}
-	ports, err := machine.FreePorts(1)
+// newBank also returns the first port for PostgreSQL clients. Each JobManager takes the next free one.
+func newBank(t *testing.T, jobManagers int) (s *shop, sqlPort int) {
+	s = &shop{chain: &chain{t: t}}
+	ports, err := machine.FreePorts(2)
 	s.must(err)
 	s.port = strconv.Itoa(ports[0])
 	err = s.postgres("start").Run()
@@ -52,9 +56,28 @@ func newBank(t *testing.T) *shop {
 		ALTER TABLE credits REPLICA IDENTITY FULL; ALTER TABLE debits REPLICA IDENTITY FULL;
 		INSERT INTO credits SELECT i, i FROM generate_series(1, %[1]d) i;
 		INSERT INTO debits SELECT i, %[1]d + 1 - i FROM generate_series(1, %[1]d) i`, bankAccounts))
-	s.m = cluster(t, machine.Options{JobManagers: 1, TaskManagers: 1,
-		Settings: []string{"taskmanager.numberOfTaskSlots=8"}})
-	return s
+	s.m = cluster(t, machine.Options{JobManagers: jobManagers, TaskManagers: 1, Settings: []string{
+		"taskmanager.numberOfTaskSlots=8", fmt.Sprintf("sql-gateway.postgres.port=%d-%d", ports[1], ports[1]+2),
+	}})
+	return s, ports[1]
+}
+
+// leaderAmong returns a connection to the only one of three ports that takes clients.
+func leaderAmong(t *testing.T, first int) (leader *pgx.Conn) {
+	t.Helper()
+	standbys := 0
+	for port := first; port < first+3; port++ {
+		c, err := pgx.Connect(t.Context(), fmt.Sprintf("postgresql://ann@127.0.0.1:%d", port))
+		if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == "57P03" {
+			standbys++
+		} else if leader = c; err != nil {
+			t.Fatal(err)
+		}
+	}
+	if standbys != 2 {
+		t.Fatalf("%d JobManagers are standbys", standbys)
+	}
+	return leader
 }
 
 func (s *shop) locate(ctx context.Context, name string) (tablereader.Publisher, error) {
@@ -86,8 +109,8 @@ func sumBalances(rows *tablereader.Rows) (n, balance, credit int64, err error) {
 	}
 }
 
-func readTransfers(t *testing.T, backend string) {
-	s := newBank(t)
+func readTransfers(t *testing.T, backend string, jobManagers int) {
+	s, sqlPort := newBank(t, jobManagers)
 	script := func(more string) string {
 		return fmt.Sprintf(`SET 'state.backend.type' = '%s';
 			CREATE TABLE credits (id INT PRIMARY KEY NOT ENFORCED, amount BIGINT) WITH (%[2]s, 'table-name' = 'credits');
@@ -120,7 +143,9 @@ func readTransfers(t *testing.T, backend string) {
 	var advances atomic.Int64
 	var credited, creditOfFirst int64
 	repeat(func() {
-		rows, err := client.Scan(ctx, "balances")
+		fresh := tablereader.New(s.locate) // Like a new leader, it knows nothing of the reads before it.
+		defer fresh.Close()
+		rows, err := fresh.Scan(ctx, "balances")
 		if err != nil {
 			if ctx.Err() == nil {
 				t.Error(err)
@@ -175,4 +200,12 @@ func readTransfers(t *testing.T, backend string) {
 			t.Errorf("%s: got %s, want %s", query, out, want)
 		}
 	}
+	if jobManagers == 1 {
+		return
+	}
+	s.must(leaderAmong(t, sqlPort).Close(ctx))
+	leader, err := s.m.AwaitLeader()
+	s.must(err)
+	leader.Kill()
+	goesOn("a failover of the leader")
 }
