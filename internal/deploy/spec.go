@@ -63,6 +63,7 @@ type Bundles struct {
 	Client      []byte // for Cluster.ClientBundle
 	// Authority and ViewToken let Prometheus scrape every process. They are empty unless credentials were generated.
 	Authority, ViewToken []byte
+	AdminToken           []byte // the one in Client, if it was generated
 }
 
 // shippedFiles are the options that name a file of the client which the cluster needs too.
@@ -108,6 +109,7 @@ func (s Spec) Bundles(hosts ...string) (Bundles, error) {
 	return Bundles{
 		JobManager: jm.encode(), TaskManager: tm.encode(), Client: client.encode(),
 		Authority: client.Files[conf.SSLRestTruststore.Key], ViewToken: []byte(token),
+		AdminToken: client.Files[conf.RestAuthTokenFile.Key],
 	}, nil
 }
 

@@ -5,12 +5,14 @@ package kubernetes
 import (
 	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/internal/testkit/stagedjob"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
@@ -63,7 +65,8 @@ func TestSessionCluster(t *testing.T) {
 	template := c.write("pod.yaml", `{apiVersion: v1, kind: Pod, metadata: {labels: {team: data}}}`)
 	c.flinkGo("cluster start", append(stagedjob.ClusterFlags(),
 		"-D", "kubernetes.pod-template-file.taskmanager="+template, "-D", "kubernetes.secrets=words:/words",
-		"-D", "kubernetes.env.secretKeyRef=env:GREETING,secret:words,key:hello")...)
+		"-D", "kubernetes.env.secretKeyRef=env:GREETING,secret:words,key:hello",
+		"-D", "sql-gateway.postgres.port=5432")...)
 	if pods := c.pods("taskmanager"); len(pods) > 0 {
 		t.Errorf("a session without jobs has TaskManagers: %v", pods)
 	}
@@ -94,6 +97,7 @@ func TestSessionCluster(t *testing.T) {
 
 	c.awaitCheckpoint(job)
 	c.flinkGo("cancel", job)
+	c.checkPsql(service)
 	c.checkStagedJob()
 	c.await("the release of the idle TaskManager", func() error {
 		if pods := c.pods("taskmanager"); len(pods) > 0 {
@@ -110,6 +114,29 @@ func TestSessionCluster(t *testing.T) {
 	_, err = c.try(c.args("list")...)
 	c.check(contains(fmt.Sprint(err), "there is none in namespace "+c.name))
 	c.check(contains(c.flinkGo("explain", job), "CANCELED", "run -s "+c.url("checkpoints/"+job+"/chk-")))
+}
+
+// checkPsql follows docs/postgres-clients.md. Its table takes the slot of the job that has just ended.
+func (c cluster) checkPsql(service string) {
+	if _, err := exec.LookPath("psql"); err != nil {
+		prereq.Missing(c.t, "psql: run test/e2e/servers/postgres.sh install")
+	}
+	credential := func(name string) string {
+		return c.kubectl("get", "secret", c.id+"-client", "-o", `go-template={{index .data "`+name+`" | base64decode}}`)
+	}
+	psql := []string{"psql", "-XA", "-v", "ON_ERROR_STOP=1", fmt.Sprintf(
+		"host=%s-rest hostaddr=%s user=ann sslmode=verify-full sslrootcert=%s password=%s",
+		c.id, service, c.write("ca.pem", credential("ca.pem")), strings.TrimSpace(credential("rest.token")))}
+	c.run(append(psql, "-c", `
+		CREATE TABLE ticks (n INT) WITH ('connector' = 'datagen', 'rows-per-second' = '10',
+			'fields.n.min' = '0', 'fields.n.max' = '1');
+		CREATE VIEW orders AS SELECT CAST(IF(n = 0, 'ann', 'bob') AS STRING) AS usr, n AS amount FROM ticks;
+		CREATE MATERIALIZED TABLE totals AS SELECT usr, SUM(amount) AS total FROM orders GROUP BY usr`)...)
+	c.await("a row in psql", func() error {
+		out, err := c.try(append(psql, "-c", "SELECT * FROM totals WHERE usr = 'ann'")...)
+		return errors.Join(err, contains(out, "usr|total\nann|0\n(1 row)"))
+	})
+	c.run(append(psql, "-c", "DROP MATERIALIZED TABLE totals")...)
 }
 
 func (c cluster) checkStagedJob() {

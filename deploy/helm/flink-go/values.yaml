@@ -78,6 +78,11 @@ service:
   type: ClusterIP
   annotations: {}
 
+# SQL for PostgreSQL clients, on the Services RELEASE-rest and RELEASE-jobmanager-N, with the TLS and tokens of REST.
+postgres:
+  enabled: false
+  port: 5432
+
 # REST and the dashboard. Requests still need a token: rest.token in the Secret RELEASE-client, or in existingSecret.
 ingress:
   enabled: false

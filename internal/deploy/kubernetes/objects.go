@@ -186,15 +186,25 @@ func (l *launch) owned() (map[part]metav1.Object, error) {
 		Selector: l.id.labels(jobManager.name),
 		Ports:    []corev1.ServicePort{{Name: "rest", Port: restPort, TargetPort: intstr.FromInt32(restPort)}},
 	}}
+	if ports := conf.SQLGatewayPostgresPort.Get(l.conf); len(ports) > 0 && ports[0].From != 0 {
+		port := int32(ports[0].From) // In a pod, the first one is free.
+		service.Spec.Ports = append(service.Spec.Ports,
+			corev1.ServicePort{Name: "postgres", Port: port, TargetPort: intstr.FromInt32(port)})
+	}
 	service.Annotations = conf.KubernetesRestServiceAnnotations.Get(l.conf)
 	if service.Spec.Type == "Headless_ClusterIP" {
 		service.Spec.Type, service.Spec.ClusterIP = corev1.ServiceTypeClusterIP, corev1.ClusterIPNone
 	}
 
+	forClients := secret(clientSecret, l.bundles.Client)
+	if len(l.bundles.AdminToken) > 0 { // for other clients than the CLI, as in the Helm chart
+		forClients.Data[authorityFile], forClients.Data[restTokenFile] = l.bundles.Authority, l.bundles.AdminToken
+	}
+
 	objects := map[part]metav1.Object{
 		jobManagerSecret:  forJobManager,
 		taskManagerSecret: secret(taskManagerSecret, l.bundles.TaskManager),
-		clientSecret:      secret(clientSecret, l.bundles.Client),
+		clientSecret:      forClients,
 		restService:       service,
 	}
 	if len(l.conf.MetricReporters()) > 0 && len(l.bundles.ViewToken) > 0 {

@@ -119,6 +119,26 @@ func TestEverythingIsOwnedAndSecretsStayInSecrets(t *testing.T) {
 	}
 }
 
+func TestPostgresClientsGetAPortAndCredentials(t *testing.T) {
+	for ports, want := range map[string]int32{"0": restPort, "5432-5434": 5432} {
+		l, err := launchOf(t, "", map[string]string{"sql-gateway.postgres.port": ports})
+		if err != nil {
+			t.Fatal(err)
+		}
+		objects, err := l.owned()
+		if err != nil {
+			t.Fatal(err)
+		}
+		listed, files := objects[restService].(*corev1.Service).Spec.Ports, objects[clientSecret].(*corev1.Secret).Data
+		if last := listed[len(listed)-1]; last.Port != want || last.TargetPort.IntVal != want {
+			t.Errorf("%s: the Service has %+v", ports, listed)
+		}
+		if len(files[authorityFile]) == 0 || len(files[restTokenFile]) == 0 {
+			t.Errorf("the Secret of clients has only %d files", len(files))
+		}
+	}
+}
+
 func TestGeneratedIDsAreValid(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		if _, err := parseID(string(newID(rapid.String().Draw(t, "program")))); err != nil {

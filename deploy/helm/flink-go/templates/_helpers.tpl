@@ -26,6 +26,12 @@ helm upgrade --reuse-values does not apply new defaults.
 {{- end }}
 {{- end }}
 
+{{/* The port for PostgreSQL clients, or nothing. Of a range in config, a pod gets the first. */}}
+{{- define "flink-go.postgresPort" -}}
+{{- if (.Values.postgres).enabled }}{{ .Values.postgres.port | default 5432 | int }}
+{{- else }}{{ get .Values.config "sql-gateway.postgres.port" | toString | regexFind "^[1-9][0-9]*" }}{{ end }}
+{{- end }}
+
 {{/* worker.env, with the names of jobEnv. A plain name keeps an empty list from bringing the defaults back. */}}
 {{- define "flink-go.workerEnv" -}}
 {{- $given := get .Values.config "worker.env" }}
@@ -71,6 +77,9 @@ helm upgrade --reuse-values does not apply new defaults.
   {{- $_ := set $config "metrics.reporter.prom.factory.class" "prometheus" }}
   {{- $_ := set $config "metrics.reporter.prom.host" "0.0.0.0" }}
   {{- $_ := set $config "metrics.reporter.prom.port" . }}
+{{- end }}
+{{- if and (eq .role "jobmanager") ($values.postgres).enabled }}
+  {{- $_ := set $config "sql-gateway.postgres.port" (include "flink-go.postgresPort" .root) }}
 {{- end }}
 {{- if $values.jobEnv }}{{ $_ := set $config "worker.env" (include "flink-go.workerEnv" .root) }}{{ end }}
 {{- $hosts := list (include "flink-go.restHosts" .root) (get $values.config "rest.allowed-hosts" | join ";") }}

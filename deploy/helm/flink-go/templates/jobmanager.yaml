@@ -62,6 +62,9 @@ spec:
     - {name: raft, port: 6124}
     - {name: metrics-rpc, port: 6125}
     - {name: rest, port: 8081}
+    {{- with include "flink-go.postgresPort" $ }}
+    - {name: postgres, port: {{ . }}}
+    {{- end }}
 {{- end }}
 ---
 apiVersion: v1
@@ -73,7 +76,11 @@ metadata:
 spec:
   type: {{ .Values.service.type }}
   selector: {{ toJson $selector }}
-  ports: [{name: rest, port: 8081, appProtocol: https}]
+  ports:
+    - {name: rest, port: 8081, appProtocol: https}
+    {{- with include "flink-go.postgresPort" . }}
+    - {name: postgres, port: {{ . }}}
+    {{- end }}
 {{- if gt $replicas 1 }}
 ---
 # It keeps a majority. A single JobManager has none to keep, and a budget must not block the drain of its node.
