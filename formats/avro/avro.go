@@ -54,13 +54,13 @@ func parse[T any](text string) (*schema, error) {
 		if err != nil {
 			return nil, fmt.Errorf("derive an Avro schema from %s: %w", reflect.TypeFor[T](), err)
 		}
-		return newSchema(derived), nil
+		return newSchema(derived)
 	}
 	parsed, err := avro.Parse(text, laxNames)
 	if err != nil {
 		return nil, fmt.Errorf("parse the Avro schema: %w", err)
 	}
-	return newSchema(parsed), nil
+	return newSchema(parsed)
 }
 
 // decoder decodes the values of one writer schema into one Go type.
@@ -83,6 +83,7 @@ func newDecoder(writer, reader *schema, t reflect.Type, byName bool) (*decoder, 
 		return nil, err
 	}
 	d := &decoder{schema: target, options: []avro.Opt{avro.SkipUnknown()}, rule: root}
+	d.cursor.reader = reader
 	if p.hidesBranch {
 		d.options = append(d.options, avro.TaggedUnions())
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/schemaregistry"
+	"github.com/flink-go/flink-go/internal/format/avrowire"
 )
 
 // Confluent returns the format of Avro messages that start with the ID of their writer schema in a schema registry.
@@ -31,7 +32,7 @@ type confluent[T any] struct {
 }
 
 // isRaw tells whether the values of a schema have no length in a message, as with Confluent's serializer.
-func isRaw(s *schema) bool { return s.root.kind == "bytes" }
+func isRaw(s *schema) bool { return s.root.Kind == "bytes" }
 
 func (f confluent[T]) NewEncoder(ctx context.Context, target formats.Target) (formats.Encoder[T], error) {
 	id, s, err := f.writerSchema(ctx, target)
@@ -63,7 +64,7 @@ func (f confluent[T]) writerSchema(ctx context.Context, target formats.Target) (
 	own, ownErr := parse[T](f.schema) // it need not be derivable if the registry selects the schema
 	name := ""
 	if ownErr == nil {
-		name = own.root.fullName
+		name = own.root.FullName
 	}
 	registered := false
 	id, stored, err := client.WriterSchema(ctx, target, name, func() (sr.Schema, error) {
@@ -164,30 +165,17 @@ func (r *resolver) resolve(ctx context.Context, stored sr.Schema) resolved {
 
 // parseStored parses a schema of the registry after the schemas that it refers to.
 func parseStored(ctx context.Context, client *schemaregistry.Client, stored sr.Schema) (*schema, error) {
-	types, seen := new(avro.SchemaCache), map[sr.SchemaReference]bool{}
-	var parse func(sr.Schema) (*avro.Schema, error)
-	parse = func(stored sr.Schema) (*avro.Schema, error) {
-		if stored.Type != sr.TypeAvro {
-			return nil, fmt.Errorf("%w: its type is %s, not AVRO", formats.ErrOtherType, stored.Type)
-		}
-		for _, ref := range stored.References {
-			if seen[ref] {
-				continue
-			}
-			seen[ref] = true
-			referenced, err := client.Referenced(ctx, ref)
-			if err != nil {
-				return nil, err
-			}
-			if _, err := parse(referenced); err != nil {
-				return nil, fmt.Errorf("reference %s: %w", ref.Name, err)
-			}
-		}
-		return parseWriter(types, stored.Schema)
+	types := new(avro.SchemaCache)
+	var parsed *avro.Schema
+	err := avrowire.EachSchema(ctx, client.Referenced, stored, func(text string) (err error) {
+		parsed, err = parseWriter(types, text)
+		return err
+	})
+	if errors.As(err, new(avrowire.OtherTypeError)) {
+		err = fmt.Errorf("%w: %w", formats.ErrOtherType, err)
 	}
-	parsed, err := parse(stored)
 	if err != nil {
 		return nil, err
 	}
-	return newSchema(parsed), nil
+	return newSchema(parsed)
 }

@@ -12,7 +12,7 @@ import (
 // rounded, or as invalid UTF-8.
 type encoder struct {
 	schema *avro.Schema
-	root   *node
+	source *schema
 	// checksValues says that the type alone does not show that nothing is lost.
 	checksValues bool
 	connectTimes bool
@@ -27,7 +27,7 @@ type encoder struct {
 
 func newEncoder(s *schema, t reflect.Type) (_ *encoder, err error) {
 	e := &encoder{
-		root: s.root, checked: map[planKey]bool{}, fields: map[reflect.Type][]goField{},
+		source: s, checked: map[planKey]bool{}, fields: map[reflect.Type][]goField{},
 		parts: map[*node]*avro.Schema{},
 	}
 	if err := e.checkType(s.root, t); err != nil {
@@ -35,7 +35,7 @@ func newEncoder(s *schema, t reflect.Type) (_ *encoder, err error) {
 	}
 	p := newPlanner(nil, false)
 	if same := p.plan(s.root, s.root, nil, ""); p.hasText {
-		e.text, e.cursor.checksText = same, true
+		e.text, e.cursor = same, cursor{reader: s, checksText: true}
 	}
 	e.schema, err = s.forTimes(e.connectTimes)
 	return e, err
@@ -45,7 +45,7 @@ func newEncoder(s *schema, t reflect.Type) (_ *encoder, err error) {
 func (e *encoder) encode(dst []byte, v any) ([]byte, error) {
 	out, err := e.schema.AppendEncode(dst, v) // first, because it refuses cyclic values
 	if err == nil && e.checksValues {
-		err = e.checkValue(e.root, reflect.ValueOf(v))
+		err = e.checkValue(e.source.root, reflect.ValueOf(v))
 	}
 	if err == nil && e.text != nil {
 		_, err = e.cursor.rewrite(e.text, out[len(dst):])
@@ -65,19 +65,19 @@ func (e *encoder) checkType(n *node, t reflect.Type) error {
 		return nil
 	}
 	e.checked[key] = true
-	switch n.kind {
+	switch n.Kind {
 	case "array", "map":
-		return e.checkType(n.elem, elemOf(t))
+		return e.checkType(n.Parts[0], elemOf(t))
 	case "record":
 		return e.checkRecordType(n, t)
 	case "union":
 		e.checksValues = e.checksValues || t.Kind() == reflect.Map // it may name the branch of any value
-		others := n.nonNull()
+		others := nonNull(n)
 		for _, b := range others {
 			// Which of several branches has to fit the type, only a value shows.
 			if err := e.checkType(b, t); err != nil && len(others) == 1 {
 				return err
-			} else if err != nil || b.kind == "record" && len(others) > 1 {
+			} else if err != nil || b.Kind == "record" && len(others) > 1 {
 				e.checksValues = true
 			}
 		}
@@ -91,7 +91,7 @@ func (e *encoder) checkType(n *node, t reflect.Type) error {
 func (e *encoder) checkRecordType(n *node, t reflect.Type) error {
 	e.checksValues = e.checksValues || t.Kind() != reflect.Struct
 	for _, f := range fieldsOf(t) {
-		if n.fieldIndex(f.name) >= 0 {
+		if n.Index(f.name) >= 0 {
 			continue
 		}
 		e.checksValues = true
@@ -99,8 +99,8 @@ func (e *encoder) checkRecordType(n *node, t reflect.Type) error {
 			return dropped(n, t, &f)
 		}
 	}
-	for i, field := range n.fields {
-		if err := e.checkType(field, typeOfField(t, n.Fields[i].Name)); err != nil {
+	for i, field := range n.Parts {
+		if err := e.checkType(field, typeOfField(t, n.Names[i])); err != nil {
 			return err
 		}
 	}
@@ -115,13 +115,13 @@ func (e *encoder) checkValue(n *node, v reflect.Value) error {
 	switch {
 	case !isList && v.Kind() != reflect.Map && v.Kind() != reflect.Struct:
 		return e.checkNumber(n, v)
-	case n.kind == "union":
+	case n.Kind == "union":
 		return e.checkUnion(n, v, isList)
-	case n.kind == "record" && v.Kind() == reflect.Struct:
+	case n.Kind == "record" && v.Kind() == reflect.Struct:
 		return e.checkStruct(n, v)
-	case n.kind == "array" && isList:
+	case n.Kind == "array" && isList:
 		for i := range v.Len() {
-			if err := e.checkValue(n.elem, v.Index(i)); err != nil {
+			if err := e.checkValue(n.Parts[0], v.Index(i)); err != nil {
 				return err
 			}
 		}
@@ -133,13 +133,15 @@ func (e *encoder) checkValue(n *node, v reflect.Value) error {
 
 func (e *encoder) checkMap(n *node, v reflect.Value) error {
 	for entry := v.MapRange(); entry.Next(); {
-		of := n.elem
-		if n.kind == "record" {
-			i := n.fieldIndex(entry.Key().String())
+		var of *node
+		if n.Kind == "map" || n.Kind == "array" {
+			of = n.Parts[0]
+		} else if n.Kind == "record" {
+			i := n.Index(entry.Key().String())
 			if i < 0 {
 				return fmt.Errorf("avro: record %s has no field %q, so it would not be written", n.Name, entry.Key())
 			}
-			of = n.fields[i]
+			of = n.Parts[i]
 		}
 		if of == nil {
 			return nil
@@ -162,8 +164,8 @@ func (e *encoder) checkStruct(n *node, v reflect.Value) error {
 		if err != nil { // it is in an embedded struct that is nil
 			continue
 		}
-		if at := n.fieldIndex(fields[i].name); at >= 0 {
-			err = e.checkValue(n.fields[at], value)
+		if at := n.Index(fields[i].name); at >= 0 {
+			err = e.checkValue(n.Parts[at], value)
 		} else if value.Kind() != reflect.Pointer || !value.IsNil() {
 			err = dropped(n, v.Type(), &fields[i])
 		}
@@ -180,26 +182,26 @@ func (e *encoder) checkUnion(n *node, v reflect.Value, isList bool) error {
 		tag = v.MapKeys()[0]
 	}
 	candidates := make([]*node, 0, 4)
-	for _, b := range n.branches {
+	for _, b := range n.Parts {
 		switch {
-		case tag.IsValid() && (tag.String() == b.String() || b.fullName != "" && tag.String() == b.shortName()) &&
+		case tag.IsValid() && (tag.String() == nameOf(b) || b.FullName != "" && tag.String() == b.Name) &&
 			e.fits(b, v.MapIndex(tag)):
 			return e.checkValue(b, v.MapIndex(tag))
-		case isList && b.kind == "array", !isList && (b.kind == "record" || b.kind == "map"):
+		case isList && b.Kind == "array", !isList && (b.Kind == "record" || b.Kind == "map"):
 			candidates = append(candidates, b)
 		}
 	}
-	if len(candidates) == 1 && (isList || len(n.branches) == 1 || n.branches[0].kind == "null" && len(n.branches) == 2) {
+	if len(candidates) == 1 && (isList || len(n.Parts) == 1 || n.Parts[0].Kind == "null" && len(n.Parts) == 2) {
 		return e.checkValue(candidates[0], v)
 	}
 	return e.checkChoice(candidates, v)
 }
 
 // checkChoice checks the library's choice among branches, which is the first that takes the value.
-func (e *encoder) checkChoice(branches []*node, v reflect.Value) error {
+func (e *encoder) checkChoice(candidates []*node, v reflect.Value) error {
 	var first *node
 	var lost error
-	for _, b := range branches {
+	for _, b := range candidates {
 		if !e.fits(b, v) {
 			continue
 		}
@@ -211,14 +213,14 @@ func (e *encoder) checkChoice(branches []*node, v reflect.Value) error {
 			first, lost = b, err
 		case err == nil && (lost != nil || needsDefaults(first, v) || !needsDefaults(b, v)):
 			return fmt.Errorf("avro: a %s would be written as %s, but may mean %s: name the branch, as in "+
-				"map[string]any{%q: value}", v.Type(), first, b, b.String())
+				"map[string]any{%q: value}", v.Type(), nameOf(first), nameOf(b), nameOf(b))
 		}
 	}
 	return lost
 }
 
 func needsDefaults(n *node, v reflect.Value) bool {
-	return n.kind == "record" && v.Kind() == reflect.Map && v.Len() < len(n.fields)
+	return n.Kind == "record" && v.Kind() == reflect.Map && v.Len() < len(n.Parts)
 }
 
 // fits tells whether the library can encode v in a branch.
@@ -242,14 +244,14 @@ func (e *encoder) choice(union *node, v reflect.Value) *node {
 		return nil
 	}
 	i, _ := binary.Varint(encoded)
-	return union.branches[i]
+	return union.Parts[i]
 }
 
 // schemaOf returns the schema of a part, or nil.
 func (e *encoder) schemaOf(n *node) *avro.Schema {
 	s, ok := e.parts[n]
 	if !ok {
-		if own, err := n.Schema(laxNames); err == nil {
+		if own, err := avro.Parse(n.Schema(), laxNames); err == nil {
 			s, _ = (&schema{Schema: own}).forTimes(e.connectTimes) // it is a part of a valid schema
 		}
 		e.parts[n] = s

@@ -14,7 +14,7 @@ const floatBits, doubleBits = 24, 53
 
 var numberType = reflect.TypeFor[json.Number]()
 
-func isFloating(n *node) bool { return n.kind == "float" || n.kind == "double" }
+func isFloating(n *node) bool { return n.Kind == "float" || n.Kind == "double" }
 
 // fitsFloat32 tells whether a float32 holds f exactly, or as the same decimal, as with 0.1. A whole number in the range
 // where a float64 holds them all is no approximation of a decimal, so it must be exact.
@@ -40,7 +40,7 @@ func mayRound(n *node, t reflect.Type) bool {
 	case reflect.Int, reflect.Int64, reflect.Uint, reflect.Uint64, reflect.String, reflect.Interface:
 		return true
 	case reflect.Int32, reflect.Uint32, reflect.Float64:
-		return n.kind == "float"
+		return n.Kind == "float"
 	default:
 		return false
 	}
@@ -52,7 +52,7 @@ func rounds(n *node, v reflect.Value) bool {
 	case !isFloating(n) || !v.IsValid():
 		return false
 	case v.CanFloat():
-		return n.kind == "float" && !fitsFloat32(v.Float())
+		return n.Kind == "float" && !fitsFloat32(v.Float())
 	case v.CanUint():
 		return roundsInteger(n, v.Uint())
 	case v.CanInt():
@@ -64,24 +64,24 @@ func rounds(n *node, v reflect.Value) bool {
 		return roundsInteger(n, uint64(max(i, -i)))
 	}
 	f, err := strconv.ParseFloat(v.String(), 64)
-	return err != nil || n.kind == "float" && !fitsFloat32(f)
+	return err != nil || n.Kind == "float" && !fitsFloat32(f)
 }
 
 func roundsInteger(n *node, magnitude uint64) bool {
 	significant := bits.Len64(magnitude >> bits.TrailingZeros64(magnitude))
-	return significant > doubleBits || n.kind == "float" && significant > floatBits
+	return significant > doubleBits || n.Kind == "float" && significant > floatBits
 }
 
 // checkNumber refuses a number that would be rounded. n may be a union.
 func (e *encoder) checkNumber(n *node, v reflect.Value) error {
-	for _, b := range n.branches {
+	for _, b := range branches(n) {
 		if rounds(b, v) && e.choice(n, v) == b {
 			return e.checkNumber(b, v)
 		}
 	}
 	if rounds(n, v) {
 		return fmt.Errorf("avro: %s: %v does not fit a %s: round it first, or change the type in the schema",
-			n.where(), v, n.kind)
+			e.source.where(n), v, n.Kind)
 	}
 	return nil
 }

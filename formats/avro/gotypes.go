@@ -65,5 +65,5 @@ func typeOfField(t reflect.Type, name string) reflect.Type {
 }
 
 func hasNameOf(n *node, t reflect.Type) bool {
-	return n.kind == "record" && strings.EqualFold(n.shortName(), t.Name())
+	return n.Kind == "record" && strings.EqualFold(n.Name, t.Name())
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/formats"
+	"github.com/flink-go/flink-go/internal/format/avrowire"
 )
 
 // rule says how a value of the writer's type becomes one of the reader's, by Avro's schema resolution.
@@ -58,43 +59,43 @@ func (p *planner) plan(writer, reader *node, t reflect.Type, where string) *rule
 	}
 	r := &rule{writer: writer, reader: reader}
 	p.rules[key] = r
-	p.hasText = p.hasText || writer.kind == "string" || writer.kind == "map"
+	p.hasText = p.hasText || writer.Kind == "string" || writer.Kind == "map"
 	switch {
-	case writer.kind == "union":
+	case writer.Kind == "union":
 		r.err = p.fromUnion(r, t, where)
-	case reader.kind == "union":
+	case reader.Kind == "union":
 		r.err = p.toUnion(r, t, where)
 	case closeness(writer, reader) == 0:
 		r.err = mismatch(writer, reader, where)
-	case writer.logical != "" && reader.logical != "" && writer.logical != reader.logical:
-		r.err = fmt.Errorf("%s is written as %s, but the reader schema has %s", where, writer.logical, reader.logical)
-	case writer.logical == "decimal" && reader.logical == "decimal" &&
+	case writer.Logical != "" && reader.Logical != "" && writer.Logical != reader.Logical:
+		r.err = fmt.Errorf("%s is written as %s, but the reader schema has %s", where, writer.Logical, reader.Logical)
+	case writer.Logical == "decimal" && reader.Logical == "decimal" &&
 		(writer.Precision != reader.Precision || writer.Scale != reader.Scale):
 		r.err = fmt.Errorf("%s is written as decimal(%d,%d), but the reader schema has decimal(%d,%d)",
 			where, writer.Precision, writer.Scale, reader.Precision, reader.Scale)
-	case writer.kind == "record":
+	case writer.Kind == "record":
 		r.err = p.record(r, t)
-	case writer.kind == "enum":
+	case writer.Kind == "enum":
 		p.enum(r)
-	case writer.elem != nil:
-		r.parts = []*rule{p.plan(writer.elem, reader.elem, elemOf(t), where)}
+	case writer.Kind == "array" || writer.Kind == "map":
+		r.parts = []*rule{p.plan(writer.Parts[0], reader.Parts[0], elemOf(t), where)}
 		r.err = r.parts[0].err
 	default:
 		p.connectTimes = p.connectTimes || isConnectTime(reader, t)
-		r.narrows = reader.kind == "double" && t != nil && t.Kind() == reflect.Float32
+		r.narrows = reader.Kind == "double" && t != nil && t.Kind() == reflect.Float32
 		p.partial = p.partial || r.narrows
 	}
 	return r
 }
 
 func isConnectTime(n *node, t reflect.Type) bool {
-	return n.LogicalType == "" && connectType(n.Props) != "" &&
+	return declaredLogical(n) == "" && avrowire.ConnectType(n.Declared) != "" &&
 		(t == reflect.TypeFor[time.Time]() || t == reflect.TypeFor[time.Duration]())
 }
 
 func mismatch(writer, reader *node, where string) error {
-	err := fmt.Errorf("%s is written as %s, but the reader schema has %s", where, writer, reader)
-	if writer.kind == "record" {
+	err := fmt.Errorf("%s is written as %s, but the reader schema has %s", where, nameOf(writer), nameOf(reader))
+	if writer.Kind == "record" {
 		return fmt.Errorf("%w: %w", formats.ErrOtherType, err)
 	}
 	return err
@@ -108,30 +109,32 @@ var promotions = map[string][]string{
 // closeness ranks how well two types match, without a look at their parts. 0: not at all.
 func closeness(writer, reader *node) int {
 	switch {
-	case slices.Contains(promotions[writer.kind], reader.kind):
+	case slices.Contains(promotions[writer.Kind], reader.Kind):
 		return 1
-	case writer.kind != reader.kind, writer.kind == "fixed" && writer.Size != reader.Size:
+	case writer.Kind != reader.Kind, writer.Kind == "fixed" && writer.Size != reader.Size:
 		return 0
-	case writer.fullName == reader.fullName, slices.Contains(reader.Aliases, writer.fullName):
+	case writer.FullName == reader.FullName, hasAlias(reader, writer.FullName):
 		return 3
-	case writer.shortName() == reader.shortName(), slices.Contains(reader.Aliases, writer.shortName()):
+	case writer.Name == reader.Name, hasAlias(reader, writer.Name):
 		return 2
 	default:
 		return 0
 	}
 }
 
+func hasAlias(n *node, name string) bool { return slices.Contains(avrowire.Aliases(n.Declared), name) }
+
 // fromUnion fails only the values of the branches that cannot be read.
 func (p *planner) fromUnion(r *rule, t reflect.Type, where string) (err error) {
 	readable := false
-	for _, b := range r.writer.branches {
+	for _, b := range r.writer.Parts {
 		part := p.plan(b, r.reader, t, where)
 		r.parts = append(r.parts, part)
-		if part.err != nil && (err == nil || b.kind != "null") {
+		if part.err != nil && (err == nil || b.Kind != "null") {
 			err = part.err
 		}
 		// A schema of which the Go type can hold nothing but null is a mistake.
-		readable = readable || part.err == nil && (b.kind != "null" || r.writer != r.reader)
+		readable = readable || part.err == nil && (b.Kind != "null" || r.writer != r.reader)
 	}
 	p.partial = p.partial || err != nil
 	if readable {
@@ -142,7 +145,7 @@ func (p *planner) fromUnion(r *rule, t reflect.Type, where string) (err error) {
 
 func (p *planner) toUnion(r *rule, t reflect.Type, where string) error {
 	best := 0
-	for i, b := range r.reader.branches {
+	for i, b := range r.reader.Parts {
 		if c := closeness(r.writer, b); c > best {
 			best, r.branch = c, i
 		}
@@ -150,14 +153,14 @@ func (p *planner) toUnion(r *rule, t reflect.Type, where string) error {
 	if best == 0 {
 		return mismatch(r.writer, r.reader, where)
 	}
-	chosen := r.reader.branches[r.branch]
+	chosen := r.reader.Parts[r.branch]
 	switch {
 	case t == nil:
 	case t.Kind() == reflect.Interface:
 		p.hidesBranch = p.hidesBranch || hidesBranch(r.reader)
-	case t.Kind() == reflect.Struct && chosen.kind == "record" && len(r.reader.nonNull()) > 1:
-		named := slices.ContainsFunc(r.reader.branches, func(b *node) bool { return hasNameOf(b, t) })
-		shares := slices.ContainsFunc(fieldsOf(t), func(f goField) bool { return chosen.fieldIndex(f.name) >= 0 })
+	case t.Kind() == reflect.Struct && chosen.Kind == "record" && len(nonNull(r.reader)) > 1:
+		named := slices.ContainsFunc(r.reader.Parts, func(b *node) bool { return hasNameOf(b, t) })
+		shares := slices.ContainsFunc(fieldsOf(t), func(f goField) bool { return chosen.Index(f.name) >= 0 })
 		if !hasNameOf(chosen, t) && (named || !shares) {
 			return otherType(chosen, t)
 		}
@@ -167,29 +170,24 @@ func (p *planner) toUnion(r *rule, t reflect.Type, where string) error {
 }
 
 func otherType(record *node, t reflect.Type) error {
-	return fmt.Errorf("%w: %s, not %s", formats.ErrOtherType, record, t)
+	return fmt.Errorf("%w: %s, not %s", formats.ErrOtherType, nameOf(record), t)
 }
 
 // hidesBranch tells whether two branches of a union can have the same Go value in an interface.
 func hidesBranch(union *node) bool {
 	shapes, records := map[string]bool{}, false
-	for _, b := range union.branches {
-		shape := b.kind
+	for _, b := range union.Parts {
+		shape := b.Kind
 		switch {
-		case b.kind == "record":
-			var names []string
-			for i := range b.Fields {
-				names = append(names, b.Fields[i].Name)
-			}
-			slices.Sort(names)
-			shape, records = fmt.Sprint(names), true
-		case b.LogicalType == "date" || strings.Contains(b.LogicalType, "time"):
+		case b.Kind == "record":
+			shape, records = fmt.Sprint(slices.Sorted(slices.Values(b.Names))), true
+		case declaredLogical(b) == "date" || strings.Contains(declaredLogical(b), "time"):
 			shape = "time"
-		case b.LogicalType == "decimal":
+		case declaredLogical(b) == "decimal":
 			shape = "decimal"
-		case b.kind == "enum":
+		case b.Kind == "enum":
 			shape = "string"
-		case b.kind == "fixed":
+		case b.Kind == "fixed":
 			shape = "bytes"
 		}
 		if shapes[shape] {
@@ -201,10 +199,10 @@ func hidesBranch(union *node) bool {
 }
 
 func (p *planner) enum(r *rule) {
-	for _, symbol := range r.writer.Symbols {
-		i := slices.Index(r.reader.Symbols, symbol)
-		if i < 0 && r.reader.HasEnumDefault {
-			i = slices.Index(r.reader.Symbols, r.reader.EnumDefault)
+	for _, symbol := range r.writer.Names {
+		i := slices.Index(r.reader.Names, symbol)
+		if i < 0 {
+			i = slices.Index(r.reader.Names, avrowire.Text(r.reader.Declared, "default"))
 		}
 		r.symbols, p.partial = append(r.symbols, i), p.partial || i < 0
 	}
@@ -217,14 +215,14 @@ func (p *planner) record(r *rule, t reflect.Type) (err error) {
 	}
 	// A field that the schema never fills, usually a misspelled or untagged one, would be zero in every record.
 	for _, f := range fieldsOf(t) {
-		if f.Type.Kind() != reflect.Pointer && reader.fieldIndex(f.name) < 0 {
+		if f.Type.Kind() != reflect.Pointer && reader.Index(f.name) < 0 {
 			return fmt.Errorf("record %s has no field %q for %s.%s: correct the avro tag, make the field a pointer, "+
 				"or give it a default in a reader schema", reader.Name, f.name, t, f.Name)
 		}
 	}
-	r.parts, r.sources = make([]*rule, len(writer.fields)), make([]source, len(reader.fields))
-	for i := range reader.Fields {
-		f, from := &reader.Fields[i], &r.sources[i]
+	r.parts, r.sources = make([]*rule, len(writer.Parts)), make([]source, len(reader.Parts))
+	for i, name := range reader.Names {
+		from := &r.sources[i]
 		if from.field, err = writerField(writer, reader, i); err != nil {
 			return err
 		}
@@ -233,10 +231,10 @@ func (p *planner) record(r *rule, t reflect.Type) (err error) {
 				return err
 			}
 			// The default is a value of the reader's type, and may be a time or a union as well.
-			p.plan(reader.fields[i], reader.fields[i], typeOfField(t, f.Name), "field "+f.Name)
+			p.plan(reader.Parts[i], reader.Parts[i], typeOfField(t, name), "field "+name)
 			continue
 		}
-		part := p.plan(writer.fields[from.field], reader.fields[i], typeOfField(t, f.Name), "field "+f.Name)
+		part := p.plan(writer.Parts[from.field], reader.Parts[i], typeOfField(t, name), "field "+name)
 		r.parts[from.field] = part
 		if part.err != nil {
 			return part.err
@@ -244,7 +242,7 @@ func (p *planner) record(r *rule, t reflect.Type) (err error) {
 	}
 	for i, part := range r.parts {
 		if part == nil { // copied, and then left out
-			r.parts[i] = p.plan(writer.fields[i], writer.fields[i], nil, "")
+			r.parts[i] = p.plan(writer.Parts[i], writer.Parts[i], nil, "")
 		}
 	}
 	return nil
@@ -252,16 +250,16 @@ func (p *planner) record(r *rule, t reflect.Type) (err error) {
 
 // writerField returns the writer's field for one of the reader, or -1.
 func writerField(writer, reader *node, field int) (int, error) {
-	f := &reader.Fields[field]
-	found := writer.fieldIndex(f.Name)
-	for _, alias := range f.Aliases {
-		i := writer.fieldIndex(alias)
-		if i < 0 || i == found || reader.fieldIndex(alias) >= 0 {
+	name := reader.Names[field]
+	found := writer.Index(name)
+	for _, alias := range avrowire.Aliases(reader.Fields[field]) {
+		i := writer.Index(alias)
+		if i < 0 || i == found || reader.Index(alias) >= 0 {
 			continue
 		}
 		if found >= 0 {
 			return 0, fmt.Errorf("the writer's fields %q and %q both match the reader's field %q: remove the alias",
-				writer.Fields[found].Name, alias, f.Name)
+				writer.Names[found], alias, name)
 		}
 		found = i
 	}
@@ -270,13 +268,11 @@ func writerField(writer, reader *node, field int) (int, error) {
 
 // defaultOf returns the encoded default of a field. Like the library, it takes null for a union that starts with null.
 func defaultOf(record *node, field int) ([]byte, error) {
-	f, branches := &record.Fields[field], record.fields[field].branches
-	if !f.HasDefault && (len(branches) == 0 || branches[0].kind != "null") {
-		return nil, fmt.Errorf("field %s is missing from the writer's record and has no default", f.Name)
+	if encoded, ok, err := record.Default(field); ok {
+		return encoded, err
 	}
-	s, err := f.Type.Schema(laxNames)
-	if err != nil {
-		return nil, fmt.Errorf("default of field %s: %w", f.Name, err)
+	if record.Parts[field].Branch("null") == 0 {
+		return []byte{0}, nil
 	}
-	return s.Encode(f.Default)
+	return nil, fmt.Errorf("field %s is missing from the writer's record and has no default", record.Names[field])
 }

@@ -1,8 +1,9 @@
 // Package format maps the codecs and stored descriptions that several layers share.
 //
+//	avrowire       the schemas of Avro, and the primitives of its encoding
 //	connectschema  the schemas of Kafka Connect, and how Debezium encodes decimals and times
 //	csvcodec       CSV records and structs
-//	csvscan        the cells of usual CSV records
+//	csvscan        the cells of CSV records
 //	hive           partition values in directory names
 //	jsonscan       the tokens of JSON
 //	keystore       the certificates and keys of Java clients: JKS, PKCS #12 and PEM

@@ -18,6 +18,7 @@ import (
 
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/schemaregistry"
+	"github.com/flink-go/flink-go/internal/format/avrowire"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/display"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
@@ -201,7 +202,7 @@ func TestTheTableSchemaResolvesOlderRecords(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	f.Schema = strings.Replace(reader, `"EUR"`, "1", 1)
-	if err := f.NewDecoder(fields).Decode("\x00\x00\x00\x00\x01"+string(message), b); !errors.Is(err, errDefault) {
+	if err := f.NewDecoder(fields).Decode("\x00\x00\x00\x00\x01"+string(message), b); !errors.Is(err, avrowire.ErrDefault) {
 		t.Errorf("a default of another type gives %v", err)
 	}
 }

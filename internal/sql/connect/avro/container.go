@@ -17,6 +17,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/ulikunitz/xz"
 
+	"github.com/flink-go/flink-go/internal/format/avrowire"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
@@ -64,7 +65,7 @@ func OpenFile(f io.ReaderAt, size, skip int64, fields []codec.Field) (*FileReade
 	if r.marker, err = r.take(markerSize); err != nil {
 		return nil, err
 	}
-	n, err := names{}.parse(metadata["avro.schema"])
+	n, err := avrowire.Names{}.Parse(metadata["avro.schema"])
 	if err == nil {
 		r.compression = metadata["avro.codec"]
 		r.row, err = newOptionalRow(n, fields)
@@ -132,8 +133,8 @@ func (r *FileReader) Read(b *vector.Batch) error {
 		r.left--
 		r.row.read(&r.cursor)
 		switch {
-		case r.cursor.err != nil:
-			return r.cursor.err
+		case r.cursor.Err != nil:
+			return r.cursor.Err
 		case !r.row.exists:
 			return errors.New("the file has a null in place of a record")
 		case r.skip == 0:
@@ -145,7 +146,7 @@ func (r *FileReader) Read(b *vector.Batch) error {
 }
 
 func (r *FileReader) nextBlock() error {
-	if r.cursor.in != "" {
+	if r.cursor.In != "" {
 		return errFile
 	}
 	count, err := binary.ReadVarint(r.in)
@@ -170,8 +171,8 @@ func (r *FileReader) nextBlock() error {
 	if data, err = decompress(r.compression, data); err != nil {
 		return fmt.Errorf("decompress a block: %w", err)
 	}
-	r.cursor.reset(data)
-	if count > r.cursor.items {
+	r.cursor.Reset(data)
+	if count > r.cursor.Items {
 		return errFile
 	}
 	r.left = count
@@ -245,7 +246,7 @@ func (f Format) CreateFile(out io.Writer, fields []codec.Field, compression stri
 	_, _ = rand.Read(w.marker[:]) // it never fails
 	header := binary.AppendVarint([]byte(magic), 2)
 	for _, text := range []string{"avro.schema", schema, "avro.codec", compression} {
-		header = appendString(header, text)
+		header = avrowire.AppendString(header, text)
 	}
 	_, err = out.Write(append(append(header, 0), w.marker[:]...))
 	return w, err
@@ -268,7 +269,7 @@ func (w *FileWriter) Close() error {
 	if err != nil {
 		return fmt.Errorf("compress a block: %w", err)
 	}
-	_, err = w.out.Write(append(appendString(binary.AppendVarint(nil, w.rows), rawmem.String(data)), w.marker[:]...))
+	_, err = w.out.Write(append(avrowire.AppendString(binary.AppendVarint(nil, w.rows), rawmem.String(data)), w.marker[:]...))
 	w.block, w.rows = w.block[:0], 0
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/flink-go/flink-go/internal/format/avrowire"
 	"github.com/flink-go/flink-go/internal/sql/calendar"
 	"github.com/flink-go/flink-go/internal/sql/decimal"
 	"github.com/flink-go/flink-go/internal/sql/types"
@@ -19,20 +20,9 @@ type writer func(dst []byte, x vector.Value) ([]byte, error)
 
 var errRequired = errors.New("it is NULL, which the Avro schema does not allow")
 
-func appendString(dst []byte, s string) []byte {
-	return append(binary.AppendVarint(dst, int64(len(s))), s...)
-}
-
-func nullBranch(n *node) int {
-	if n.kind != "union" {
-		return -1
-	}
-	return slices.IndexFunc(n.parts, func(part *node) bool { return part.kind == "null" })
-}
-
 func newWriter(n *node, t *types.Type) (writer, error) {
-	create, forNull := valueWriter, nullBranch(n)
-	if n.kind == "union" {
+	create, forNull := valueWriter, n.Branch("null")
+	if n.Kind == "union" {
 		create = unionWriter
 	}
 	write, err := create(n, t)
@@ -52,11 +42,11 @@ func unionWriter(n *node, t *types.Type) (writer, error) {
 	var branches []int64
 	var writers []writer
 	unfit := mismatch(n, t)
-	for i, part := range n.parts {
+	for i, part := range n.Parts {
 		write, err := valueWriter(part, t)
 		if err == nil {
 			branches, writers = append(branches, int64(i)), append(writers, write)
-		} else if part.kind != "null" {
+		} else if part.Kind != "null" {
 			unfit = err
 		}
 	}
@@ -78,37 +68,37 @@ func unionWriter(n *node, t *types.Type) (writer, error) {
 
 func valueWriter(n *node, t *types.Type) (writer, error) {
 	switch {
-	case n.kind == "boolean" && t.Kind == types.Boolean:
+	case n.Kind == "boolean" && t.Kind == types.Boolean:
 		return func(dst []byte, x vector.Value) ([]byte, error) { return append(dst, byte(x.Int)), nil }, nil
-	case n.kind == "int" || n.kind == "long":
+	case n.Kind == "int" || n.Kind == "long":
 		return integerWriter(n, t)
-	case n.kind == "float" && t.Kind == types.Float:
+	case n.Kind == "float" && t.Kind == types.Float:
 		return func(dst []byte, x vector.Value) ([]byte, error) {
 			return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(x.Float))), nil
 		}, nil
-	case n.kind == "double" && t.IsFloat():
+	case n.Kind == "double" && t.IsFloat():
 		return func(dst []byte, x vector.Value) ([]byte, error) {
 			return binary.LittleEndian.AppendUint64(dst, math.Float64bits(x.Float)), nil
 		}, nil
-	case n.kind == "enum" && t.IsText():
+	case n.Kind == "enum" && t.IsText():
 		return func(dst []byte, x vector.Value) ([]byte, error) {
-			if i := slices.Index(n.names, x.Str); i >= 0 {
+			if i := n.Index(x.Str); i >= 0 {
 				return binary.AppendVarint(dst, int64(i)), nil
 			}
 			return dst, fmt.Errorf("the Avro enum has no symbol %.80q", x.Str)
 		}, nil
-	case n.kind == "string" && t.IsText(), n.kind == "bytes" || n.kind == "fixed":
+	case n.Kind == "string" && t.IsText(), n.Kind == "bytes" || n.Kind == "fixed":
 		return stringWriter(n, t)
-	case n.kind == "record" && t.Kind == types.Row:
+	case n.Kind == "record" && t.Kind == types.Row:
 		return nestedRowWriter(n, t)
-	case n.kind == "array" && t.Kind == types.Array, n.kind == "map" && t.Key != nil && t.Key.IsText():
+	case n.Kind == "array" && t.Kind == types.Array, n.Kind == "map" && t.Key != nil && t.Key.IsText():
 		return collectionWriter(n, t)
 	}
 	return nil, mismatch(n, t)
 }
 
 func integerWriter(n *node, t *types.Type) (writer, error) {
-	unit, ok := int64(1), t.IsInteger() || t.Kind == types.Date && cmp.Or(n.logical, "date") == "date"
+	unit, ok := int64(1), t.IsInteger() || t.Kind == types.Date && cmp.Or(n.Logical, "date") == "date"
 	if t.Kind == types.Time || t.IsTimestamp() {
 		unit, ok = microsPer(n, t)
 	}
@@ -117,7 +107,7 @@ func integerWriter(n *node, t *types.Type) (writer, error) {
 	}
 	return func(dst []byte, x vector.Value) ([]byte, error) {
 		v := calendar.FloorDiv(x.Int, unit)
-		if n.kind == "int" && v != int64(int32(v)) {
+		if n.Kind == "int" && v != int64(int32(v)) {
 			return dst, errRange
 		}
 		return binary.AppendVarint(dst, v), nil
@@ -125,23 +115,23 @@ func integerWriter(n *node, t *types.Type) (writer, error) {
 }
 
 func stringWriter(n *node, t *types.Type) (writer, error) {
-	isDecimal := t.Kind == types.Decimal && n.logical == "decimal" && n.scale >= t.Scale
-	if !isDecimal && (vector.ClassOf(*t) != vector.Strings || n.logical == "decimal") {
+	isDecimal := t.Kind == types.Decimal && n.Logical == "decimal" && n.Scale >= t.Scale
+	if !isDecimal && (vector.ClassOf(*t) != vector.Strings || n.Logical == "decimal") {
 		return nil, mismatch(n, t)
 	}
 	return func(dst []byte, x vector.Value) ([]byte, error) {
 		if isDecimal {
-			scaled, ok := decimal.Shift(decimal.Of(vector.ClassOf(*t), x), n.scale-t.Scale, decimal.HalfUp)
+			scaled, ok := decimal.Shift(decimal.Of(vector.ClassOf(*t), x), n.Scale-t.Scale, decimal.HalfUp)
 			if !ok {
 				return dst, errRange
 			}
-			x.Str = twosComplement(scaled, n.size)
+			x.Str = twosComplement(scaled, n.Size)
 		}
 		switch {
-		case n.kind != "fixed":
-			return appendString(dst, x.Str), nil
-		case len(x.Str) != n.size:
-			return dst, fmt.Errorf("the value has %d bytes, and the Avro type %d", len(x.Str), n.size)
+		case n.Kind != "fixed":
+			return avrowire.AppendString(dst, x.Str), nil
+		case len(x.Str) != n.Size:
+			return dst, fmt.Errorf("the value has %d bytes, and the Avro type %d", len(x.Str), n.Size)
 		}
 		return append(dst, x.Str...), nil
 	}, nil
@@ -158,13 +148,13 @@ func twosComplement(x decimal.Int128, least int) string {
 }
 
 func collectionWriter(n *node, t *types.Type) (writer, error) {
-	element, err := newWriter(n.parts[0], t.Elem)
+	element, err := newWriter(n.Parts[0], t.Elem)
 	return func(dst []byte, x vector.Value) (_ []byte, err error) {
 		var count int64
 		for rest := x.Str; rest != ""; count++ {
 			_, rest = vector.Unpack(rest)
 		}
-		if n.kind == "map" {
+		if n.Kind == "map" {
 			count /= 2
 		}
 		if count > 0 {
@@ -172,11 +162,11 @@ func collectionWriter(n *node, t *types.Type) (writer, error) {
 		}
 		for rest := x.Str; rest != "" && err == nil; {
 			x, rest = vector.Unpack(rest)
-			if n.kind == "map" {
+			if n.Kind == "map" {
 				if x.Null {
 					return dst, errors.New("a map has a NULL key, which Avro cannot hold")
 				}
-				dst = appendString(dst, x.Str)
+				dst = avrowire.AppendString(dst, x.Str)
 				x, rest = vector.Unpack(rest)
 			}
 			dst, err = element(dst, x)
@@ -190,25 +180,25 @@ type rowWriter func(dst []byte, values []vector.Value) ([]byte, error)
 
 func newRowWriter(n *node, fields []types.Field) (rowWriter, error) {
 	var branch []byte
-	if i := n.recordBranch(); i >= 0 {
-		branch, n = binary.AppendVarint(nil, int64(i)), n.parts[i]
+	if i := n.Branch("record"); i >= 0 {
+		branch, n = binary.AppendVarint(nil, int64(i)), n.Parts[i]
 	}
-	if n.kind != "record" {
-		return nil, fmt.Errorf("the Avro schema is a %s, not a record", n)
+	if n.Kind != "record" {
+		return nil, fmt.Errorf("the Avro schema is a %s, not a record", describe(n))
 	}
 	for _, f := range fields {
-		if !slices.Contains(n.names, f.Name) {
+		if !slices.Contains(n.Names, f.Name) {
 			return nil, fmt.Errorf("the Avro schema has no field for column `%s`", f.Name)
 		}
 	}
-	writers, places := make([]writer, len(n.parts)), make([]int, len(n.parts))
-	absent := make([][]byte, len(n.parts))
-	for i, name := range n.names {
+	writers, places := make([]writer, len(n.Parts)), make([]int, len(n.Parts))
+	absent := make([][]byte, len(n.Parts))
+	for i, name := range n.Names {
 		var err error
 		if places[i] = slices.IndexFunc(fields, func(f types.Field) bool { return f.Name == name }); places[i] >= 0 {
-			writers[i], err = newWriter(n.parts[i], &fields[places[i]].Type)
+			writers[i], err = newWriter(n.Parts[i], &fields[places[i]].Type)
 		} else {
-			absent[i], err = absentField(n.parts[i], n.declared[i])
+			absent[i], err = absentField(n, i)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("column `%s`: %w", name, err)
@@ -220,7 +210,7 @@ func newRowWriter(n *node, fields []types.Field) (rowWriter, error) {
 			if place < 0 {
 				dst = append(dst, absent[i]...)
 			} else if dst, err = writers[i](dst, values[place]); err != nil {
-				return dst, fmt.Errorf("column `%s`: %w", n.names[i], err)
+				return dst, fmt.Errorf("column `%s`: %w", n.Names[i], err)
 			}
 		}
 		return dst, nil
@@ -228,12 +218,12 @@ func newRowWriter(n *node, fields []types.Field) (rowWriter, error) {
 }
 
 // absentField returns the bytes of a field that has no column: null if it may be, or else its default.
-func absentField(n *node, declared object) ([]byte, error) {
-	if branch := nullBranch(n); branch >= 0 {
+func absentField(record *node, field int) ([]byte, error) {
+	if branch := record.Parts[field].Branch("null"); branch >= 0 {
 		return binary.AppendVarint(nil, int64(branch)), nil
 	}
-	if value, ok := declared["default"]; ok {
-		return appendDefault(nil, n, value, 0)
+	if encoded, ok, err := record.Default(field); ok {
+		return encoded, err
 	}
 	return nil, errors.New("the Avro schema requires it")
 }

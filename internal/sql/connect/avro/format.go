@@ -6,13 +6,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/schemaregistry"
+	"github.com/flink-go/flink-go/internal/format/avrowire"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -75,7 +75,7 @@ func (f Format) schema(fields []codec.Field) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return names{}.parse(text)
+	return avrowire.Names{}.Parse(text)
 }
 
 // Check implements codec.Format.
@@ -94,10 +94,10 @@ func (f Format) CheckWriting(fields []codec.Field) error { return f.newEncoder(f
 type messageReader func(c *cursor, b *vector.Batch) error
 
 func (c *cursor) end() error {
-	if c.err == nil && c.in != "" {
-		return fmt.Errorf("%d bytes follow the Avro value: it was written with another schema", len(c.in))
+	if c.Err == nil && c.In != "" {
+		return fmt.Errorf("%d bytes follow the Avro value: it was written with another schema", len(c.In))
 	}
-	return c.err
+	return c.Err
 }
 
 func (f Format) newMessageReader(n *node, fields []codec.Field) (messageReader, error) {
@@ -115,22 +115,21 @@ func (f Format) newMessageReader(n *node, fields []codec.Field) (messageReader, 
 }
 
 func newChangeReader(outer *node, fields []codec.Field) (messageReader, error) {
-	n := outer.record()
-	beforeAt, afterAt, opAt := slices.Index(n.names, "before"), slices.Index(n.names, "after"), slices.Index(n.names,
-		"op")
-	if n.kind != "record" || min(beforeAt, afterAt, opAt) < 0 {
+	n := recordOf(outer)
+	beforeAt, afterAt, opAt := n.Index("before"), n.Index("after"), n.Index("op")
+	if n.Kind != "record" || min(beforeAt, afterAt, opAt) < 0 {
 		return nil, errors.New("the Avro schema is no change event of Debezium, with the fields before, after and op")
 	}
 	text := types.String()
-	before, beforeErr := newOptionalRow(n.parts[beforeAt], fields)
-	after, afterErr := newOptionalRow(n.parts[afterAt], fields)
-	readOp, err := newReader(n.parts[opAt], &text)
+	before, beforeErr := newOptionalRow(n.Parts[beforeAt], fields)
+	after, afterErr := newOptionalRow(n.Parts[afterAt], fields)
+	readOp, err := newReader(n.Parts[opAt], &text)
 	return func(c *cursor, b *vector.Batch) error {
 		if !c.enter(outer) {
 			return c.end()
 		}
 		var op string
-		for i, part := range n.parts {
+		for i, part := range n.Parts {
 			switch i {
 			case beforeAt:
 				before.read(c)
@@ -139,7 +138,7 @@ func newChangeReader(outer *node, fields []codec.Field) (messageReader, error) {
 			case opAt:
 				op = readOp(c).Str
 			default:
-				c.skip(part, 0)
+				c.Skip(part, 0)
 			}
 		}
 		switch {
@@ -183,24 +182,13 @@ func (r *registry) open() (err error) {
 }
 
 // parse parses a schema of the registry after those that it refers to.
-func (r *registry) parse(stored sr.Schema, named names, seen map[sr.SchemaReference]bool) (*node, error) {
-	if stored.Type != sr.TypeAvro {
-		return nil, fmt.Errorf("its type is %s, not AVRO", stored.Type)
-	}
-	for _, ref := range stored.References {
-		if seen[ref] {
-			continue
-		}
-		seen[ref] = true
-		referenced, err := r.client.Referenced(r.ctx, ref)
-		if err == nil {
-			_, err = r.parse(referenced, named, seen)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("reference %s: %w", ref.Name, err)
-		}
-	}
-	return named.parse(stored.Schema)
+func (r *registry) parse(stored sr.Schema) (parsed *node, err error) {
+	named := avrowire.Names{}
+	err = avrowire.EachSchema(r.ctx, r.client.Referenced, stored, func(text string) (err error) {
+		parsed, err = named.Parse(text)
+		return err
+	})
+	return parsed, err
 }
 
 type decoder struct {
@@ -242,7 +230,7 @@ func (d *decoder) Decode(record string, b *vector.Batch) error {
 		}
 		d.readers[id] = read
 	}
-	d.cursor.reset(record)
+	d.cursor.Reset(record)
 	return d.readers[id](&d.cursor, b)
 }
 
@@ -257,7 +245,7 @@ func (d *decoder) writerSchema(id int) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	written, err := d.parse(stored, names{}, map[sr.SchemaReference]bool{})
+	written, err := d.parse(stored)
 	if err != nil || d.Schema == "" {
 		return written, err
 	}
@@ -315,7 +303,7 @@ func (e *encoder) register() error {
 		return err
 	}
 	e.header = binary.BigEndian.AppendUint32([]byte{0}, uint32(id))
-	return e.useSchema(e.parse(stored, names{}, map[sr.SchemaReference]bool{}))
+	return e.useSchema(e.parse(stored))
 }
 
 func (e *encoder) Append(dst []byte, b *vector.Batch, row int) ([]byte, error) {

@@ -8,142 +8,23 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 
+	"github.com/flink-go/flink-go/internal/format/avrowire"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/types"
 )
 
-// node is a type of a schema. References are resolved, so nodes may form cycles.
-type node struct {
-	kind, logical string
-	size, scale   int
-	names         []string // of fields or symbols
-	parts         []*node  // fields, branches, or the element
-	name          string   // without its namespace
+type node = avrowire.Node
 
-	// Only a reader's schema uses these: the JSON objects of a record's fields, and the default of an enum.
-	declared []object
-	fallback string
-
-	constant string // of the kind "default": the bytes of parts[0], which are not in the message
-}
-
-func (n *node) String() string {
-	if n.logical != "" {
-		return n.kind + " (" + n.logical + ")"
+// describe names a type in an error.
+func describe(n *node) string {
+	if n.Logical != "" {
+		return n.Kind + " (" + n.Logical + ")"
 	}
-	return n.kind
-}
-
-// names are the named types of a schema and of those that it refers to.
-type names map[string]*node
-
-func (named names) parse(text string) (*node, error) {
-	var parsed any
-	err := json.Unmarshal([]byte(text), new(json.RawMessage))
-	d := json.NewDecoder(strings.NewReader(text))
-	if err == nil {
-		d.UseNumber() // a default may have 64 bits
-		err = d.Decode(&parsed)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the Avro schema is no JSON: %w", err)
-	}
-	return named.build(parsed, "")
-}
-
-var errSchema = errors.New("the Avro schema is invalid")
-
-func (named names) build(schema any, namespace string) (*node, error) {
-	switch s := schema.(type) {
-	case string:
-		switch s {
-		case "null", "boolean", "int", "long", "float", "double", "bytes", "string":
-			return &node{kind: s}, nil
-		}
-		if n := cmp.Or(named[namespace+"."+s], named[s], named["."+s]); n != nil {
-			return n, nil
-		}
-		return nil, fmt.Errorf("%w: the type %.80q is not defined", errSchema, s)
-	case []any:
-		n := &node{kind: "union"}
-		return n, named.addParts(n, namespace, s...)
-	case map[string]any:
-		return named.buildObject(s, namespace)
-	default:
-		return nil, errSchema
-	}
-}
-
-func (named names) addParts(n *node, namespace string, schemas ...any) error {
-	for _, s := range schemas {
-		part, err := named.build(s, namespace)
-		if err != nil {
-			return err
-		}
-		n.parts = append(n.parts, part)
-	}
-	return nil
-}
-
-// connectTypes are the logical types for the times of Debezium and Kafka Connect.
-var connectTypes = map[string]string{
-	"Time": "time-millis", "MicroTime": "time-micros", "NanoTime": "time-nanos", "Date": "date",
-	"Timestamp": "timestamp-millis", "MicroTimestamp": "timestamp-micros", "NanoTimestamp": "timestamp-nanos",
-}
-
-func (named names) buildObject(s map[string]any, namespace string) (*node, error) {
-	text := func(key string) string { t, _ := s[key].(string); return t }
-	number := func(key string) int {
-		digits, _ := s[key].(json.Number)
-		f, _ := digits.Float64()
-		return int(min(max(f, 0), 1<<30))
-	}
-	connectName := text("connect.name")
-	n := &node{
-		kind: text("type"), size: number("size"), scale: number("scale"),
-		logical: cmp.Or(text("logicalType"), connectTypes[connectName[strings.LastIndexByte(connectName, '.')+1:]]),
-	}
-	switch n.kind {
-	case "array":
-		return n, named.addParts(n, namespace, s["items"])
-	case "map":
-		return n, named.addParts(n, namespace, s["values"])
-	case "record", "error", "enum", "fixed":
-	default:
-		inner, err := named.build(s["type"], namespace)
-		if err != nil || inner.kind != n.kind {
-			return inner, err
-		}
-		return n, nil
-	}
-	name := text("name")
-	if i := strings.LastIndexByte(name, '.'); i >= 0 {
-		namespace, name = name[:i], name[i+1:]
-	} else if own, ok := s["namespace"].(string); ok {
-		namespace = own
-	}
-	named[namespace+"."+name], n.name, n.fallback = n, name, text("default")
-	if n.kind == "error" {
-		n.kind = "record"
-	}
-	symbols, _ := s["symbols"].([]any)
-	for _, symbol := range symbols {
-		n.names = append(n.names, fmt.Sprint(symbol))
-	}
-	fields, _ := s["fields"].([]any)
-	for _, f := range fields {
-		field, _ := f.(map[string]any)
-		n.names, n.declared = append(n.names, fmt.Sprint(field["name"])), append(n.declared, field)
-		if err := named.addParts(n, namespace, field["type"]); err != nil {
-			return nil, err
-		}
-	}
-	return n, nil
+	return n.Kind
 }
 
 const (
@@ -151,7 +32,7 @@ const (
 	flinkRecord    = flinkNamespace + ".record"
 )
 
-type object = map[string]any
+type object = avrowire.Object
 
 // deriver makes the schema that Flink derives from a table.
 type deriver struct {
@@ -284,10 +165,10 @@ func microsPer(n *node, t *types.Type) (micros int64, ok bool) {
 	if t.Kind == types.Time {
 		want = "time-"
 	}
-	unit, ok := strings.CutPrefix(strings.TrimPrefix(cmp.Or(n.logical, want+"millis"), "local-"), want)
+	unit, ok := strings.CutPrefix(strings.TrimPrefix(cmp.Or(n.Logical, want+"millis"), "local-"), want)
 	return map[string]int64{"millis": 1000, "micros": 1}[unit], ok
 }
 
 func mismatch(n *node, t *types.Type) error {
-	return fmt.Errorf("the Avro type %s does not fit %s", n, t.WithNotNull(false))
+	return fmt.Errorf("the Avro type %s does not fit %s", describe(n), t.WithNotNull(false))
 }
