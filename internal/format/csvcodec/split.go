@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/flink-go/flink-go/internal/format/csvscan"
 )
 
 // SyntaxError says that a text is not one record with the expected number of cells.
@@ -16,7 +18,7 @@ func (e *SyntaxError) Error() string { return fmt.Sprintf("column %d: %v", e.Col
 func (e *SyntaxError) Unwrap() error { return e.Err }
 
 // ErrOpenQuote is in the SyntaxError of a text that ends inside quotes. The record may continue on the next line.
-var ErrOpenQuote = errors.New("a quote is not closed")
+var ErrOpenQuote = csvscan.ErrOpenQuote
 
 var (
 	errBareQuote  = errors.New(`bare " in non-quoted field: put the field in quotes and double the quotes inside`)
@@ -30,58 +32,26 @@ type cell struct {
 }
 
 // split appends the cells of a record, as RFC 4180 defines them but for spaces around quotes.
-func split(cells []cell, record, separator string) ([]cell, error) {
-	hasQuotes := strings.IndexByte(record, '"') >= 0
+func split(cells []cell, record, separator string) (_ []cell, err error) {
+	cutter := csvscan.Cutter{Delimiter: separator, Quote: '"', Keep: func(b []byte) string { return string(b) }}
 	for rest, more := record, true; more; {
-		text := rest
-		end := strings.Index(rest, separator)
-		if more = end >= 0; more {
-			text = rest[:end]
-		}
-		quote := -1
-		if hasQuotes {
-			quote = strings.IndexByte(text, '"')
-		}
-		if quote < 0 {
-			cells = append(cells, cell{text: text})
-			if more {
-				rest = rest[end+len(separator):]
-			}
-			continue
-		}
+		text, _, _ := strings.Cut(rest, separator)
+		quote := strings.IndexByte(text, '"')
 		column := len(record) - len(rest) + quote + 1
-		if strings.Trim(text[:quote], " \t") != "" {
+		if quote > 0 && strings.Trim(text[:quote], " \t") != "" {
 			return cells, &SyntaxError{column, errBareQuote}
 		}
-		text, after, closed := unquote(rest[quote+1:])
-		if !closed {
-			return cells, &SyntaxError{column, ErrOpenQuote}
+		whole := rest[max(quote, 0):]
+		if text, rest, more, err = cutter.Cut(whole); errors.Is(err, csvscan.ErrAfterQuote) {
+			return cells, &SyntaxError{len(record) - len(rest) + 1, errAfterQuote}
+		} else if err != nil {
+			return cells, &SyntaxError{column, err}
 		}
-		for rest = after; rest != "" && !strings.HasPrefix(rest, separator); rest = rest[1:] {
-			if rest[0] != ' ' && rest[0] != '\t' {
-				return cells, &SyntaxError{len(record) - len(rest) + 1, errAfterQuote}
-			}
+		if whole = whole[:len(whole)-len(rest)]; more {
+			whole = strings.TrimSuffix(whole, separator)
 		}
-		cells = append(cells, cell{text: text, quoted: true, padded: quote > 0 || len(rest) < len(after)})
-		rest, more = strings.CutPrefix(rest, separator)
+		padded := quote > 0 || quote == 0 && !strings.HasSuffix(whole, `"`)
+		cells = append(cells, cell{text: text, quoted: quote >= 0, padded: padded})
 	}
 	return cells, nil
-}
-
-// unquote returns the text before the closing quote in s, and what follows that quote.
-func unquote(s string) (text, after string, closed bool) {
-	for end, escaped := 0, false; ; end, escaped = end+2, true {
-		next := strings.IndexByte(s[end:], '"')
-		if next < 0 {
-			return "", "", false
-		}
-		if end += next; end+1 < len(s) && s[end+1] == '"' {
-			continue
-		}
-		text = s[:end]
-		if escaped {
-			text = strings.ReplaceAll(text, `""`, `"`)
-		}
-		return text, s[end+1:], true
-	}
 }

@@ -1,6 +1,5 @@
-// Package csvscan finds the cells of usual CSV records, 64 bytes at a time, for the decoders of structs and of SQL
-// columns. In a usual record, quotes only enclose whole cells. Dialects differ in the others, which are left to the
-// caller.
+// Package csvscan finds the cells of CSV records, for the decoders of structs and of SQL columns and for inference. In
+// a usual record, quotes only enclose whole cells, and Dialect splits it 64 bytes at a time. Cutter takes the others.
 package csvscan
 
 import (

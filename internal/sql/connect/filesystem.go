@@ -236,7 +236,7 @@ func (d *fileDecoder) CheckHeader(record string) (isHeader bool, err error) {
 	if csv.IsBlank(record) {
 		return false, nil
 	}
-	cells, _ := csv.NewSplitter().Cells(nil, record) // what cannot be split names no columns
+	cells, _ := new(csv.NewCutter(new(codec.Arena).Keep)).Cells(nil, record) // what cannot be split names no columns
 	var header, declared []string
 	for _, cell := range cells {
 		header = append(header, strings.ToLower(strings.TrimSpace(cell)))

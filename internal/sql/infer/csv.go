@@ -81,16 +81,16 @@ type csvRecord struct {
 // records cuts the start of a file as its table will.
 func records(format codec.CSV, text string, whole bool) iter.Seq[csvRecord] {
 	return func(yield func(csvRecord) bool) {
-		splitter, r := format.NewSplitter(), csvRecord{line: 1}
+		cutter, r := format.NewCutter(new(codec.Arena).Keep), csvRecord{line: 1}
 		for text != "" {
-			end := splitter.End(text, '\n')
+			end := format.End(text, '\n')
 			if end < 0 && !whole {
 				return
 			} else if end < 0 {
 				end = strings.IndexByte(text+"\n", '\n')
 			}
 			record := strings.TrimSuffix(text[:end], "\r")
-			r.cells, r.err = splitter.Cells(r.cells[:0], record)
+			r.cells, r.err = cutter.Cells(r.cells[:0], record)
 			if !utf8.ValidString(record) {
 				r.err = errors.New("the text is not UTF-8: convert it")
 			}

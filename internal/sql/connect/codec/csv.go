@@ -1,7 +1,6 @@
 package codec
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/flink-go/flink-go/internal/format/csvscan"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
@@ -82,6 +82,7 @@ type csvDecoder struct {
 	fields  []Field
 	values  []vector.Value
 	simple  bool // a cell without quotes ends at the next Delimiter[0]
+	cutter  csvscan.Cutter
 	scratch []byte
 	Arena
 	csvLines
@@ -91,29 +92,32 @@ type csvDecoder struct {
 func (f CSV) NewDecoder(fields []Field) Decoder {
 	simple := len(f.Delimiter) == 1 && f.Escape == 0
 	values := make([]vector.Value, len(fields))
-	return &csvDecoder{CSV: f, blank: f.onlyPart(), fields: fields, values: values, simple: simple}
+	d := &csvDecoder{CSV: f, blank: f.onlyPart(), fields: fields, values: values, simple: simple}
+	d.cutter = f.NewCutter(d.Keep)
+	return d
 }
 
-func (d *csvDecoder) End(text string, lineEnd byte) int {
+// End implements Decoder.
+func (f *CSV) End(text string, lineEnd byte) int {
 	end := strings.IndexByte(text, lineEnd)
-	if end < 0 || d.Escape == 0 && strings.IndexByte(text[:end], d.Quote) < 0 || d.IsComment(text) {
+	if end < 0 || f.Escape == 0 && strings.IndexByte(text[:end], f.Quote) < 0 || f.IsComment(text) {
 		return end
 	}
 	// Only a quote at the start of a cell opens a quoted text.
 	cell := len(text) - len(strings.TrimPrefix(text, byteOrderMark))
 	for i, quoted := cell, false; i < len(text); i++ {
 		switch c := text[i]; {
-		case c == d.Escape && c != 0:
+		case c == f.Escape && c != 0:
 			i++
-		case c == d.Quote && c != 0 && (quoted || i == cell):
+		case c == f.Quote && c != 0 && (quoted || i == cell):
 			if quoted = !quoted; !quoted && i+1 < len(text) && text[i+1] == c {
 				i, quoted = i+1, true
 			}
 		case quoted:
 		case c == lineEnd:
 			return i
-		case c == d.Delimiter[0] && strings.HasPrefix(text[i:], d.Delimiter):
-			cell = i + len(d.Delimiter)
+		case c == f.Delimiter[0] && strings.HasPrefix(text[i:], f.Delimiter):
+			cell = i + len(f.Delimiter)
 		}
 	}
 	return -1
@@ -140,7 +144,7 @@ func (d *csvDecoder) Decode(record string, b *vector.Batch) error {
 		var err error
 		quoted := rest != "" && rest[0] == d.Quote
 		if !d.simple || rest == "" || rest[0] == d.Quote {
-			cell, rest, more, err = d.cut(rest)
+			cell, rest, more, err = d.cutter.Cut(rest)
 		} else if end := strings.IndexByte(rest, d.Delimiter[0]); end >= 0 {
 			cell, rest = rest[:end], rest[end+1:]
 		} else {
@@ -172,65 +176,6 @@ func (d *csvDecoder) Decode(record string, b *vector.Batch) error {
 func (d *csvDecoder) wrongLength(record, cells string) error {
 	return fmt.Errorf("want %d cells, but with the 'csv.field-delimiter' %q there are %s in %s",
 		len(d.fields), d.Delimiter, cells, quote(record))
-}
-
-var (
-	errOpenQuote  = errors.New("a quote is not closed")
-	errAfterQuote = errors.New("text follows the closing quote; a quote inside quotes must be doubled")
-	errOpenEscape = errors.New("the record ends with the escape character")
-)
-
-// cut returns the first cell of s. more says that a delimiter follows it.
-func (d *csvDecoder) cut(s string) (cell, rest string, more bool, err error) {
-	quoted := s != "" && s[0] == d.Quote && d.Quote != 0
-	if !quoted && d.Escape == 0 {
-		cell, rest, more = strings.Cut(s, d.Delimiter)
-		return cell, rest, more, nil
-	}
-	if cell, rest, err = d.unescape(s, quoted); err != nil {
-		return "", "", false, err
-	}
-	for rest != "" && (rest[0] == ' ' || rest[0] == '\t') && rest[0] != d.Delimiter[0] {
-		rest = rest[1:]
-	}
-	if rest, more = strings.CutPrefix(rest, d.Delimiter); !more && rest != "" {
-		err = errAfterQuote
-	}
-	return cell, rest, more, err
-}
-
-// unescape reads up to the closing quote, or without quotes up to the delimiter.
-func (d *csvDecoder) unescape(s string, quoted bool) (cell, rest string, err error) {
-	if quoted {
-		s = s[1:]
-		if end := strings.IndexByte(s, d.Quote); end >= 0 && d.Escape == 0 && (end+1 == len(s) || s[end+1] != d.Quote) {
-			return s[:end], s[end+1:], nil
-		}
-	}
-	d.scratch = d.scratch[:0]
-	for i := 0; i < len(s); i++ {
-		c := s[i]
-		switch {
-		case c == d.Escape && c != 0:
-			if i++; i == len(s) {
-				return "", "", errOpenEscape
-			}
-			if c = s[i]; strings.IndexByte("0nrt", c) >= 0 {
-				c = "\x00\n\r\t"[strings.IndexByte("0nrt", c)]
-			}
-		case quoted && c == d.Quote:
-			if i++; i == len(s) || s[i] != c {
-				return d.Keep(d.scratch), s[i:], nil
-			}
-		case !quoted && strings.HasPrefix(s[i:], d.Delimiter):
-			return d.Keep(d.scratch), s[i:], nil
-		}
-		d.scratch = append(d.scratch, c)
-	}
-	if quoted {
-		return "", "", errOpenQuote
-	}
-	return d.Keep(d.scratch), "", nil
 }
 
 func (d *csvDecoder) isNullLiteral(text string) bool {

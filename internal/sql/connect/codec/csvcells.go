@@ -1,26 +1,14 @@
 package codec
 
-import "strings"
+import (
+	"strings"
 
-// CSVSplitter cuts text into records and cells as a Decoder of the same format does, without knowing the columns.
-type CSVSplitter struct{ d csvDecoder }
+	"github.com/flink-go/flink-go/internal/format/csvscan"
+)
 
-// NewSplitter returns a CSVSplitter, which belongs to one goroutine.
-func (f CSV) NewSplitter() *CSVSplitter { return &CSVSplitter{csvDecoder{CSV: f}} }
-
-// End is that of a Decoder.
-func (s *CSVSplitter) End(text string, lineEnd byte) int { return s.d.End(text, lineEnd) }
-
-// Cells appends the cells of a record.
-func (s *CSVSplitter) Cells(cells []string, record string) ([]string, error) {
-	for more := true; more; {
-		cell, rest, follows, err := s.d.cut(record)
-		if err != nil {
-			return cells, err
-		}
-		cells, record, more = append(cells, cell), rest, follows
-	}
-	return cells, nil
+// NewCutter returns what cuts records into cells as a Decoder of the format does.
+func (f CSV) NewCutter(keep func([]byte) string) csvscan.Cutter {
+	return csvscan.Cutter{Delimiter: f.Delimiter, Quote: f.Quote, Escape: f.Escape, Keep: keep}
 }
 
 // IsComment reports whether a record is a comment.
