@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/flink-go/flink-go/bench/internal/measure"
 )
 
 // bars are how many times Flink's events per CPU second, and per second, a query should reach on one TaskManager.
@@ -43,7 +45,7 @@ func compare(w io.Writer, all []line) {
 			header = true
 			_, _ = fmt.Fprintln(tw, "\njob\tsetup\tp\tevents/s\tevents/cpu-s\tbar\tRSS\tbar")
 		}
-		ratio := func(f func(line) float64) float64 { return median(ours, f) / median(peer, f) }
+		ratio := func(f func(line) float64) float64 { return measure.Median(ours, f) / measure.Median(peer, f) }
 		wall := ratio(func(l line) float64 { return l.EventsPerS })
 		cpu := ratio(func(l line) float64 { return l.Events / l.CPU })
 		memory := 1 / ratio(line.rss)
@@ -72,7 +74,7 @@ func overheads(w io.Writer, all []line) {
 		if len(byCase[k][engine]) == 0 || len(byCase[k][bare]) == 0 {
 			continue
 		}
-		ours, loop, missed := median(byCase[k][engine], perEvent), median(byCase[k][bare], perEvent), ""
+		ours, loop, missed := measure.Median(byCase[k][engine], perEvent), measure.Median(byCase[k][bare], perEvent), ""
 		if ours > overheadBar*loop {
 			missed = " MISSED"
 		}
@@ -104,8 +106,8 @@ func losses(w io.Writer, all []line) {
 				_, _ = fmt.Fprintln(tw, "\njob\tsetup\tp\tengine\tcheckpoints\tless events/s\tmore CPU\tbar")
 			}
 			with := byCase[k][e]
-			rate := 1 - median(with, func(l line) float64 { return l.EventsPerS })/median(base, func(l line) float64 { return l.EventsPerS })
-			cpu := median(with, func(l line) float64 { return l.CPU })/median(base, func(l line) float64 { return l.CPU }) - 1
+			rate := 1 - measure.Median(with, func(l line) float64 { return l.EventsPerS })/measure.Median(base, func(l line) float64 { return l.EventsPerS })
+			cpu := measure.Median(with, func(l line) float64 { return l.CPU })/measure.Median(base, func(l line) float64 { return l.CPU }) - 1
 			missed := ""
 			if e == engine && rate > lossBar {
 				missed = " MISSED"
@@ -192,7 +194,7 @@ func judge(w io.Writer, all []line) {
 				header = true
 				_, _ = fmt.Fprintln(tw, "\njob\tsetup\tfigure of flink-go\tms\tat most")
 			}
-			ms, missed := median(with, func(l line) float64 { v, _ := limit.of(l); return v }), ""
+			ms, missed := measure.Median(with, func(l line) float64 { v, _ := limit.of(l); return v }), ""
 			if ms > limit.most {
 				missed = " MISSED"
 			}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"time"
+
+	"github.com/flink-go/flink-go/bench/internal/measure"
 )
 
 // churnSamples is the number of periods into which a churn run is divided.
@@ -38,8 +40,8 @@ func churnRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 				return nil, fmt.Errorf("job %d: %w", result.Jobs+1, err)
 			}
 			result.Jobs++
-			resident = max(resident, peakRSS(cl.jm.Process.Pid, "VmRSS"), 1)
-			anonymous = max(anonymous, peakRSS(cl.jm.Process.Pid, "RssAnon"))
+			resident = max(resident, measure.MiB(cl.jm.Process.Pid, "VmRSS"), 1)
+			anonymous = max(anonymous, measure.MiB(cl.jm.Process.Pid, "RssAnon"))
 		}
 		result.Resident, result.Anonymous = append(result.Resident, resident), append(result.Anonymous, anonymous)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/bench/internal/measure"
 )
 
 // looked is what it takes to look at a cluster of many jobs. Times are milliseconds, shares those of one core.
@@ -50,7 +51,7 @@ func dashboardRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 	defer cl.stop()
 	_, jobs := c.taskManagers()
 	l := &looked{Jobs: jobs, Vertices: lookVertices, REST: map[string]float64{}}
-	begin, busy := time.Now(), machineCPU()
+	begin, busy := time.Now(), measure.Machine()
 	id, err := cl.submitMany(ctx, jobs, filepath.Join(s.work, "scale"), "-p", "1", "-vertices", strconv.Itoa(lookVertices))
 	if err != nil {
 		return nil, err
@@ -81,10 +82,10 @@ func dashboardRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 	if l.Pages, err = draw(ctx, cl.url, views); err != nil {
 		fmt.Fprintln(os.Stderr, "bench: pages have no figures:", err)
 	}
-	all := watch(cl.pids()...)
-	cpu := all.cpu()
-	return []line{{Engine: engine, Job: c.job, Setup: c.setup, Parallelism: 1, Interval: s.interval.Milliseconds(), Looked: l, CPU: cpu, PeakRSS: mustJSON(all.end()),
-		JMCPU: jobManagerCPU(cl), OtherCores: (machineCPU() - busy - cpu) / time.Since(begin).Seconds()}}, nil
+	all := measure.Watch(cl.pids()...)
+	cpu := all.CPU()
+	return []line{{Engine: engine, Job: c.job, Setup: c.setup, Parallelism: 1, Interval: s.interval.Milliseconds(), Looked: l, CPU: cpu, PeakRSS: mustJSON(all.End()),
+		JMCPU: jobManagerCPU(cl), OtherCores: measure.Others(busy, cpu) / time.Since(begin).Seconds()}}, nil
 }
 
 // submitMany submits a program n times, and returns the id of one of the jobs when all tasks of all run.
@@ -142,8 +143,8 @@ func (cl *cluster) read(ctx context.Context, path string) error {
 }
 
 func jobManagerCPU(cl *cluster) float64 {
-	st, _ := readStat(cl.jm.Process.Pid)
-	return st.own
+	st := measure.Of(cl.jm.Process.Pid)
+	return st.CPU
 }
 
 // jobManagerShare is how much of a core the JobManager uses during f.

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/flink-go/flink-go/bench/internal/measure"
 )
 
 // failover is what kills of a process did to the output of a job. Times are milliseconds.
@@ -105,12 +107,12 @@ func failoverRun(ctx context.Context, s settings, c bcase, engineName string) ([
 	if err != nil {
 		return nil, err
 	}
-	busy, begin := machineCPU(), time.Now()
-	t := watch(os.Getpid()) // all below it: TaskManagers come and go
-	before := t.cpu()
+	busy, begin := measure.Machine(), time.Now()
+	t := measure.Watch(os.Getpid()) // all below it: TaskManagers come and go
+	before := t.CPU()
 	id, err := cl.submit(ctx, args...)
 	if err != nil {
-		t.end()
+		t.End()
 		return nil, err
 	}
 	f := trial{cl: cl, id: id, traces: newTraces(out), variant: c.variant, random: rand.New(rand.NewPCG(1, 2))}
@@ -119,8 +121,8 @@ func failoverRun(ctx context.Context, s settings, c bcase, engineName string) ([
 		disturb = func(ctx context.Context) error { return f.upgrade(ctx, args) }
 	}
 	err = f.repeat(ctx, times, period, disturb)
-	other := (machineCPU() - busy - (t.cpu() - before)) / time.Since(begin).Seconds()
-	t.end()
+	other := measure.Others(busy, t.CPU()-before) / time.Since(begin).Seconds()
+	t.End()
 	if err == nil {
 		err = cl.awaitJob(ctx, f.id, duration+5*time.Minute, func(j jobState) bool { return j.State == "FINISHED" })
 	}
@@ -241,10 +243,10 @@ func (f *trial) one(ctx context.Context) error {
 		}
 		if f.variant == killWorker {
 			pid := tm.cmd.Process.Pid
-			for _, m := range watchOnce(pid) {
-				if m.parent == pid {
+			for _, m := range measure.Below(pid) {
+				if m.Parent == pid {
 					f.kills = append(f.kills, time.Now())
-					return syscall.Kill(m.pid, syscall.SIGKILL)
+					return syscall.Kill(m.PID, syscall.SIGKILL)
 				}
 			}
 			continue

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"time"
+
+	"github.com/flink-go/flink-go/bench/internal/measure"
 )
 
 // Variants of ha for Flink. ZooKeeper counts a JobManager as dead when it has heard nothing of it for the length of a session: at most 20 ticks of
@@ -77,16 +79,16 @@ func flinkHARun(ctx context.Context, s settings, c bcase) ([]line, error) {
 	if err := f.standBy(ctx); err != nil { // after the other one, which leads therefore
 		return nil, err
 	}
-	busy, begin := machineCPU(), time.Now()
-	t := watch(os.Getpid())
-	before := t.cpu()
+	busy, begin := measure.Machine(), time.Now()
+	t := measure.Watch(os.Getpid())
+	before := t.CPU()
 	f.job, err = cl.submit(ctx, "-c", "bench.Load", jar, "--job", "state", "--out", out, "--keys", haKeys, "--n", strconv.Itoa(haRate*3600), "--rate", strconv.Itoa(haRate),
 		"--parallelism", "2", "--checkpoint", strconv.FormatInt(s.interval.Milliseconds(), 10))
 	if err == nil {
 		err = f.killAll(ctx, min(s.kills, flinkKills))
 	}
-	other := (machineCPU() - busy - (t.cpu() - before)) / time.Since(begin).Seconds()
-	t.end()
+	other := measure.Others(busy, t.CPU()-before) / time.Since(begin).Seconds()
+	t.End()
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/flink-go/flink-go/bench/internal/measure"
 	"github.com/flink-go/flink-go/test/chaos/ledger"
 	"github.com/flink-go/flink-go/test/chaos/machine"
 )
@@ -74,12 +75,12 @@ func haRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 		return nil, err
 	}
 	h := ha{m: m, jobs: []string{atLeastOnce, exact}, random: rand.New(rand.NewPCG(1, 2))}
-	busy, begin := machineCPU(), time.Now()
-	t := watch(os.Getpid())
-	before := t.cpu()
+	busy, begin := measure.Machine(), time.Now()
+	t := measure.Watch(os.Getpid())
+	before := t.CPU()
 	err = h.killAll(ctx, s.kills)
-	other := (machineCPU() - busy - (t.cpu() - before)) / time.Since(begin).Seconds()
-	t.end()
+	other := measure.Others(busy, t.CPU()-before) / time.Since(begin).Seconds()
+	t.End()
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/bench/internal/measure"
 )
 
 // backpressured is what checkpoints do while the sink takes a record per millisecond. Times are milliseconds.
@@ -53,11 +54,11 @@ func backpressureRun(ctx context.Context, s settings, c bcase, engineName string
 	if err := cl.awaitJob(ctx, id, time.Minute, jobState.running); err != nil {
 		return nil, err
 	}
-	begin, busy := time.Now(), machineCPU()
-	t := watch(cl.pids()...)
-	cpu := t.cpu()
+	begin, busy := time.Now(), measure.Machine()
+	t := measure.Watch(cl.pids()...)
+	cpu := t.CPU()
 	pause(s.under)
-	cpu, peak := t.cpu()-cpu, t.end()
+	cpu, peak := t.CPU()-cpu, t.End()
 	b := &backpressured{Seconds: time.Since(begin).Seconds()}
 	r, err := cl.checkpointsOf(ctx, id)
 	if err != nil {
@@ -70,7 +71,7 @@ func backpressureRun(ctx context.Context, s settings, c bcase, engineName string
 	}
 	b.Persisted = r.Summary.Persisted.Avg
 	l := line{Engine: engineName, Job: c.job, Variant: c.variant, Setup: c.setup, Parallelism: s.parallelism, Interval: s.interval.Milliseconds(),
-		Checkpoints: summarized(r), Backpressure: b, CPU: cpu, PeakRSS: mustJSON(peak), OtherCores: (machineCPU() - busy - cpu) / time.Since(begin).Seconds()}
+		Checkpoints: summarized(r), Backpressure: b, CPU: cpu, PeakRSS: mustJSON(peak), OtherCores: measure.Others(busy, cpu) / time.Since(begin).Seconds()}
 	return []line{l}, cl.cancel(ctx, id)
 }
 
@@ -138,19 +139,19 @@ func syncRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 	}
 	defer cl.stop()
 	keys := 1_000_000 * s.parallelism
-	busy, begin := machineCPU(), time.Now()
-	t := watch(cl.pids()...)
+	busy, begin := measure.Machine(), time.Now()
+	t := measure.Watch(cl.pids()...)
 	id, err := cl.submit(ctx, filepath.Join(s.work, "state"), "-keys", strconv.Itoa(keys), "-seconds", strconv.Itoa(s.seconds+10), "-p", strconv.Itoa(s.parallelism))
 	if err == nil {
 		err = cl.awaitJob(ctx, id, time.Duration(s.seconds+60)*time.Second, func(j jobState) bool { return j.State == "FINISHED" })
 	}
-	cpu := t.cpu()
-	peak := t.end()
+	cpu := t.CPU()
+	peak := t.End()
 	if err != nil {
 		return nil, err
 	}
 	l := line{Engine: engine, Job: c.job, Variant: c.variant, Setup: c.setup, Parallelism: s.parallelism, Interval: s.interval.Milliseconds(), CPU: cpu,
-		PeakRSS: mustJSON(peak), OtherCores: (machineCPU() - busy - cpu) / time.Since(begin).Seconds()}
+		PeakRSS: mustJSON(peak), OtherCores: measure.Others(busy, cpu) / time.Since(begin).Seconds()}
 	if l.Stalls, err = cl.stallsOf(ctx, id); err != nil {
 		return nil, err
 	}
@@ -204,16 +205,16 @@ func restoreRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 	if r.Bytes, err = evict(files); err != nil {
 		return nil, err
 	}
-	busy, begin := machineCPU(), time.Now()
-	t := watch(cl.pids()...)
-	cpu := t.cpu()
+	busy, begin := measure.Machine(), time.Now()
+	t := measure.Watch(cl.pids()...)
+	cpu := t.CPU()
 	err = r.restore(ctx, s, cl, path)
-	cpu, peak := t.cpu()-cpu, t.end()
+	cpu, peak := t.CPU()-cpu, t.End()
 	if err != nil {
 		return nil, err
 	}
 	l := line{Engine: engine, Job: c.job, Setup: c.setup, Parallelism: s.parallelism, Restored: r, CPU: cpu, PeakRSS: mustJSON(peak),
-		OtherCores: (machineCPU() - busy - cpu) / time.Since(begin).Seconds()}
+		OtherCores: measure.Others(busy, cpu) / time.Since(begin).Seconds()}
 	// Each key was counted once before the checkpoint, some a second time after it.
 	l.want = &outcome{r.Keys + more, fmt.Sprintf("%016x", uint64(r.Keys)*mix(1)+more*mix(2))}
 	if l.Count, l.Checksum, err = sinkResult(filepath.Join(cl.dir, "out")); err != nil {

@@ -9,11 +9,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/bench/internal/measure"
 	"github.com/flink-go/flink-go/core"
 )
 
@@ -105,18 +104,16 @@ func execute(ctx context.Context, args []string, env ...string) ([]line, error) 
 	cmd.Env = append(os.Environ(), env...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	busy, start := machineCPU(), time.Now()
+	busy, start := measure.Machine(), time.Now()
 	if err := cmd.Run(); err != nil {
 		return nil, fmt.Errorf("%w: %s", err, errs.String())
 	}
-	used := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
-	other := (machineCPU() - busy - used.Seconds()) / time.Since(start).Seconds()
+	used, peak := measure.Ended(cmd.ProcessState)
+	other := measure.Others(busy, used) / time.Since(start).Seconds()
 	ls, err := parseLines(&out)
 	for i := range ls {
-		ls[i].Engine, ls[i].Setup, ls[i].CPU, ls[i].OtherCores = engine, embedded, used.Seconds(), other
-		if u, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
-			ls[i].PeakRSS = mustJSON(float64(u.Maxrss) / 1024) // KiB on Linux
-		}
+		ls[i].Engine, ls[i].Setup, ls[i].CPU, ls[i].OtherCores = engine, embedded, used, other
+		ls[i].PeakRSS = mustJSON(peak)
 	}
 	return ls, err
 }
@@ -129,32 +126,17 @@ func mustJSON(v any) json.RawMessage {
 	return b
 }
 
-// machineCPU is the CPU time in seconds that all processes of the machine have used.
-func machineCPU() float64 {
-	b, err := os.ReadFile("/proc/stat")
-	if err != nil {
-		return 0
-	}
-	f := strings.Fields(string(b))
-	var s float64
-	for _, i := range []int{1, 2, 3, 6, 7, 8} {
-		v, _ := strconv.ParseFloat(f[i], 64)
-		s += v
-	}
-	return s / ticksPerSecond
-}
-
 func (cl *cluster) measure(ctx context.Context, s settings, c bcase) ([]line, error) {
 	var ls []line
 	for run := range 2 { // the first warms page caches and the worker's program up, as the peer's does
-		t := watch(cl.pids()...)
-		cpu, busy, start := t.cpu(), machineCPU(), time.Now()
+		t := measure.Watch(cl.pids()...)
+		cpu, busy, start := t.CPU(), measure.Machine(), time.Now()
 		cmd := cl.run(ctx, program(s, c)...)
 		var out, errs bytes.Buffer
 		cmd.Stdout, cmd.Stderr = &out, &errs
 		err := cmd.Run()
-		cpu = t.cpu() - cpu
-		peak := t.end()
+		cpu = t.CPU() - cpu
+		peak := t.End()
 		if err != nil {
 			return nil, fmt.Errorf("%w: %s", err, errs.String())
 		}
@@ -172,7 +154,7 @@ func (cl *cluster) measure(ctx context.Context, s settings, c bcase) ([]line, er
 			if s.interval > 0 {
 				ls[i].Checkpoints = cl.checkpoints(ctx, printed)
 			}
-			ls[i].OtherCores = (machineCPU() - busy - cpu - client) / time.Since(start).Seconds()
+			ls[i].OtherCores = measure.Others(busy, cpu+client) / time.Since(start).Seconds()
 		}
 		break
 	}
@@ -200,9 +182,9 @@ func startRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 	}
 	defer cl.stop()
 	pause(2 * time.Second)
-	idle := map[string]float64{"jm": peakRSS(cl.jm.Process.Pid, "VmRSS")}
+	idle := map[string]float64{"jm": measure.MiB(cl.jm.Process.Pid, "VmRSS")}
 	for _, tm := range cl.tms {
-		idle["tm"] += peakRSS(tm.cmd.Process.Pid, "VmRSS")
+		idle["tm"] += measure.MiB(tm.cmd.Process.Pid, "VmRSS")
 	}
 	l := line{Engine: engine, Job: c.job, Parallelism: s.parallelism, Setup: c.setup, SlotsMs: cl.slotsMs, IdleRSS: mustJSON(idle)}
 	begin := time.Now()
@@ -238,7 +220,7 @@ func scaleRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 		return nil, fmt.Errorf("reach cluster: %w", err)
 	}
 	defer client.Close()
-	st0, _ := readStat(cl.jm.Process.Pid)
+	st0 := measure.Of(cl.jm.Process.Pid)
 	begin := time.Now()
 	text, err := cl.submit(ctx, filepath.Join(s.work, "scale"), "-p", c.scale)
 	if err != nil {
@@ -269,12 +251,12 @@ func scaleRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 		return nil, err
 	}
 	l.RunningMs = float64(time.Since(begin).Milliseconds())
-	st1, _ := readStat(cl.jm.Process.Pid)
-	l.JMCPU = st1.own - st0.own
+	st1 := measure.Of(cl.jm.Process.Pid)
+	l.JMCPU = st1.CPU - st0.CPU
 	pause(3 * time.Second)
-	rss := map[string]float64{"jm": peakRSS(cl.jm.Process.Pid, "VmHWM")}
-	for _, m := range watchOnce(cl.tms[0].cmd.Process.Pid) {
-		rss["tm"] += peakRSS(m.pid, "VmHWM")
+	rss := map[string]float64{"jm": measure.MiB(cl.jm.Process.Pid, "VmHWM")}
+	for _, m := range measure.Below(cl.tms[0].cmd.Process.Pid) {
+		rss["tm"] += measure.MiB(m.PID, "VmHWM")
 	}
 	l.PeakRSS = mustJSON(rss)
 	begin = time.Now()
@@ -287,5 +269,3 @@ func scaleRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 	l.CancelMs = float64(time.Since(begin).Milliseconds())
 	return []line{l}, nil
 }
-
-func watchOnce(root int) []stat { return (&tree{roots: []int{root}}).members() }

@@ -18,9 +18,9 @@ only=${ONLY:-^(tcp/1x1/batch|kafka/1x1/go-(linger0|txn)|nats/1x1/core)}
 deliveries=${DELIVERIES:-at-most-once at-least-once exactly-once exactly-once-committed}
 
 cp -r bench/peers/pipeline "$work/peers"
+go build -C bench/peers/pipeline -o "$work/peers/bin/pipelinepeers" .
 cd "$work/peers"
-mkdir -p bin work
-go build -o bin/pipelinepeers .
+mkdir -p work
 [[ $only != *nats* ]] || GOBIN=$PWD/bin go install github.com/nats-io/nats-server/v2@v2.15.2
 [[ $only != *kafka* ]] || mvn -q -B -f java/pom.xml compile dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=target/lib
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/flink-go/flink-go/bench/internal/measure"
 )
 
 // report prints the median of each case.
@@ -25,7 +27,7 @@ func report(w io.Writer, all []line) {
 
 // figures are the medians of what the runs of one case measured.
 func figures(ls []line) string {
-	m := func(f func(line) float64) float64 { return median(ls, f) }
+	m := func(f func(line) float64) float64 { return measure.Median(ls, f) }
 	other := fmt.Sprintf("other %.2f cores", m(func(l line) float64 { return l.OtherCores }))
 	switch ls[0].Job {
 	case "failover", "failover-state", "upgrade":
@@ -106,13 +108,4 @@ func figures(ls []line) string {
 		return fmt.Sprintf("%.2f M events/s, %.2f M events/cpu-s (%.1f ns), peak %.0f MiB, %s%s", m(func(l line) float64 { return l.EventsPerS / 1e6 }),
 			perCPU, 1000/perCPU, m(line.rss), other, checkpointed)
 	}
-}
-
-func median(ls []line, f func(line) float64) float64 {
-	v := make([]float64, len(ls))
-	for i, l := range ls {
-		v[i] = f(l)
-	}
-	slices.Sort(v)
-	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }

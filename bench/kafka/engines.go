@@ -12,13 +12,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/flink-go/flink-go/bench/internal/measure"
 	"github.com/flink-go/flink-go/test/kafka/server"
 )
 
 type usage struct{ wall, cpu, mib float64 }
 
-// measure runs one job in a process of its own and checks its output.
-func measure(ctx context.Context, client *kgo.Client, name, job, broker string, want result) (u usage, err error) {
+// runChecked runs one job in a process of its own and checks its output.
+func runChecked(ctx context.Context, client *kgo.Client, name, job, broker string, want result) (u usage, err error) {
 	output := name + "-" + job
 	if err := server.CreateTopic(ctx, client, output, partitions); err != nil {
 		return u, err
@@ -58,10 +59,8 @@ func measureGo(ctx context.Context, name, job, broker, output string) (u usage, 
 	if err != nil {
 		return u, err
 	}
-	p := cmd.ProcessState
-	u = usage{wall: time.Since(start).Seconds(), cpu: (p.UserTime() + p.SystemTime()).Seconds()}
-	u.mib, err = peakMiB(status)
-	return u, err
+	cpu, _ := measure.Ended(cmd.ProcessState)
+	return usage{time.Since(start).Seconds(), cpu, measure.MiBIn(status, "VmHWM")}, nil
 }
 
 func java(ctx context.Context, args ...string) *exec.Cmd {
@@ -80,8 +79,8 @@ func measureFlink(ctx context.Context, job, broker, output string) (u usage, err
 	if _, err := fmt.Sscan(warm, &u.wall, &u.cpu); err != nil {
 		return u, fmt.Errorf("times of the warm run in %q: %w", printed, err)
 	}
-	u.mib, err = peakMiB(printed)
-	return u, err
+	u.mib = measure.MiBIn(printed, "VmHWM")
+	return u, nil
 }
 
 // flinkSQL are the arguments of the JVM, as in bench/sqlbench.
@@ -123,20 +122,6 @@ func measureFlinkSQL(ctx context.Context, job, broker, output string) (u usage, 
 			return u, fmt.Errorf("answer %q: %w", lines.Text(), err)
 		}
 	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
-	if err != nil {
-		return u, err
-	}
-	u.mib, err = peakMiB(status)
-	return u, err
-}
-
-// peakMiB finds the peak RSS in the text of /proc/PID/status.
-func peakMiB(status []byte) (float64, error) {
-	var kib float64
-	_, peak, _ := strings.Cut(string(status), "VmHWM:")
-	if _, err := fmt.Sscan(peak, &kib); err != nil {
-		return 0, fmt.Errorf("peak memory in %q: %w", status, err)
-	}
-	return kib / 1024, nil
+	u.mib = measure.MiB(cmd.Process.Pid, "VmHWM")
+	return u, nil
 }

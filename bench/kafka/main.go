@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"runtime/pprof"
 	"strings"
 	"syscall"
 	"text/tabwriter"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/flink-go/flink-go/bench/internal/measure"
 	"github.com/flink-go/flink-go/test/kafka/server"
 )
 
@@ -61,18 +61,11 @@ func runEngine(ctx context.Context) error {
 	if goEngines[*engine] == nil || flag.NArg() != 3 {
 		return errors.New("usage: -engine flink-go|franz-go|flink-go-sql etl|window BROKER OUTPUT")
 	}
-	if *profile != "" {
-		f, err := os.Create(*profile + flag.Arg(2) + ".pprof")
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		if err := pprof.StartCPUProfile(f); err != nil {
-			return err
-		}
-		defer pprof.StopCPUProfile()
+	run := func() error { return goEngines[*engine](ctx, flag.Arg(0), flag.Arg(1), flag.Arg(2)) }
+	if plain := run; *profile != "" {
+		run = func() error { return measure.Profile(*profile+flag.Arg(2)+".pprof", plain) }
 	}
-	if err := goEngines[*engine](ctx, flag.Arg(0), flag.Arg(1), flag.Arg(2)); err != nil {
+	if err := run(); err != nil {
 		return err
 	}
 	// The peak that wait4 reports would include the memory of the parent.
@@ -112,7 +105,7 @@ func compare(ctx context.Context) (err error) {
 			if isFlink && *classPath == "" {
 				continue
 			}
-			u, err := measure(ctx, client, name, job, broker, want[job])
+			u, err := runChecked(ctx, client, name, job, broker, want[job])
 			if err != nil {
 				return fmt.Errorf("%s on %s: %w", job, name, err)
 			}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/bench/internal/measure"
 	"github.com/flink-go/flink-go/connectors/datagen"
 	"github.com/flink-go/flink-go/connectors/netty"
 	"github.com/flink-go/flink-go/test/chaos/machine"
@@ -35,10 +36,14 @@ const (
 // around is how long before and after a kill records of the witness are compared.
 const around = 2 * time.Second
 
+func stamp(n uint64, due time.Time, r *Record) {
+	measure.Stamp(r[:], due.UnixNano(), 0, n, measure.Measured)
+}
+
 // publish is the publisher of failover.
 func publish() error {
 	job.Main("publisher", func(env *stream.Env) {
-		numbers := datagen.GenerateDue(func(n uint64, due time.Time, r *Record) { r.stamp(due.UnixNano(), n, measured) }, datagen.Rate(rate))
+		numbers := datagen.GenerateDue(stamp, datagen.Rate(rate))
 		stream.To(stream.From(env, numbers).UID("numbers"), netty.Sink[Record](topic, netty.WaitFor(2))).UID("publish")
 	})
 	return nil
@@ -63,7 +68,7 @@ func subscribe() error {
 // standBy is the bystander of failover.
 func standBy() error {
 	job.Main(bystander, func(env *stream.Env) {
-		numbers := datagen.GenerateDue(func(n uint64, due time.Time, r *Record) { r.stamp(due.UnixNano(), n, measured) }, datagen.Rate(100))
+		numbers := datagen.GenerateDue(stamp, datagen.Rate(100))
 		stream.ForEach(stream.From(env, numbers).UID("numbers"), func(Record) error { return nil })
 	})
 	return nil
@@ -275,17 +280,17 @@ func silences(all []arrival, kills []time.Time) ([]time.Duration, error) {
 func latencies(all []arrival, kills []time.Time, q float64) (before, after float64) {
 	quantiles := [2][]float64{}
 	for _, kill := range kills {
-		h := [2]histogram{}
+		h := [2]measure.Histogram{}
 		for _, a := range all {
 			switch d := time.Duration(a.due - kill.UnixNano()); {
 			case d > -around && d <= 0:
-				h[0].add(a.came - a.due)
+				h[0].Add(a.came - a.due)
 			case d > 0 && d <= around:
-				h[1].add(a.came - a.due)
+				h[1].Add(a.came - a.due)
 			}
 		}
 		for i := range h {
-			quantiles[i] = append(quantiles[i], h[i].at(q))
+			quantiles[i] = append(quantiles[i], h[i].Micros(q))
 		}
 	}
 	for _, each := range quantiles {

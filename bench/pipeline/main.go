@@ -20,34 +20,21 @@ package main
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
-	"runtime/pprof"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/bench/internal/measure"
 	"github.com/flink-go/flink-go/connectors/netty"
 )
 
-// Record is 100 bytes: when it was due, its number, and what it is for.
+// Record has the header of measure.Stamp.
 type Record [100]byte
-
-const (
-	warm = iota
-	measured
-	last
-)
-
-func (r *Record) stamp(due int64, number uint64, flag byte) {
-	binary.LittleEndian.PutUint64(r[0:], uint64(due))
-	binary.LittleEndian.PutUint64(r[8:], number)
-	r[16] = flag
-}
 
 func main() {
 	run := map[string]func() error{"send": send, "recv": receive, "failover": failover, "backlog": backlog, "publish": publish, "subscribe": subscribe, bystander: standBy}
@@ -55,18 +42,11 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: pipeline send|recv|failover|backlog")
 		os.Exit(2)
 	}
+	command := run[os.Args[1]]
 	if path := os.Getenv("PROFILE"); path != "" {
-		f, err := os.Create(path + "-" + os.Args[1])
-		if err == nil {
-			err = pprof.StartCPUProfile(f)
-		}
-		if err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-		defer pprof.StopCPUProfile()
+		command = func() error { return measure.Profile(path+"-"+os.Args[1], run[os.Args[1]]) }
 	}
-	if err := run[os.Args[1]](); err != nil {
+	if err := command(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -107,11 +87,12 @@ func send() error {
 		}}
 		stream.To(stream.From(env, source), netty.Sink[Record](os.Getenv("PP_TOPIC"), options...))
 	})
-	result, encodeErr := json.Marshal(map[string]any{"sent": s.sent, "late_p50_us": s.late.at(.5), "late_p99_us": s.late.at(.99), "late_max_us": s.late.at(1)})
-	_, _ = fmt.Fprintf(os.Stdout, "RESULT %s\n", result)
-	if err == nil {
-		err = encodeErr
-	}
+	return errors.Join(err, report(measure.Sent{Count: s.sent, Late: s.late.Micros(.99)}))
+}
+
+func report(result any) error {
+	text, err := json.Marshal(result)
+	_, _ = fmt.Fprintf(os.Stdout, "RESULT %s\n", text)
 	return err
 }
 
@@ -125,7 +106,7 @@ type schedule struct {
 	sent        int64
 	now         int64
 	ended, asks bool
-	late        histogram
+	late        measure.Histogram
 }
 
 // Next implements stream.Reader.
@@ -152,20 +133,20 @@ func (s *schedule) Next(v *Record) (int64, stream.Status, error) {
 	if due > s.now {
 		return 0, stream.IdleUntil(time.Unix(0, due)), nil
 	}
-	flag := byte(warm)
+	flag := measure.WarmUp
 	switch from := s.start + s.warm; {
 	case s.ended:
 		return 0, stream.End, nil
 	case due >= from+s.dur:
-		flag, s.ended = last, true
+		flag, s.ended = measure.Last, true
 	case due >= from:
-		flag = measured
+		flag = measure.Measured
 		s.sent++
 		if s.gap > 0 {
-			s.late.add(s.now - due)
+			s.late.Add(s.now - due)
 		}
 	}
-	v.stamp(due, s.number, flag)
+	measure.Stamp(v[:], due, 0, s.number, flag)
 	s.number++
 	return stream.NoTimestamp, stream.Record, nil
 }
@@ -175,62 +156,15 @@ func (s *schedule) Close() error { return nil }
 
 // receive measures how late each record comes.
 func receive() error {
-	m := meter{seconds: map[int64]*histogram{}}
+	m := measure.NewMeter(1)
+	take := func(r Record) error { m.Take(r[:], time.Now()); return nil }
 	_, _ = fmt.Fprintln(os.Stdout, "READY") // it tries to subscribe from here on
 	_, err := job.Execute(context.Background(), "subscriber", func(env *stream.Env) {
 		options := append(configure(env), netty.As("meter"))
-		stream.ForEach(stream.From(env, netty.Source[Record](os.Getenv("PP_TOPIC"), options...)), m.take)
+		stream.ForEach(stream.From(env, netty.Source[Record](os.Getenv("PP_TOPIC"), options...)), take)
 	})
 	if err != nil {
 		return err
 	}
-	return m.report()
-}
-
-type meter struct {
-	all         histogram
-	seconds     map[int64]*histogram // by the second in which records were due
-	next        uint64
-	lost, twice int64
-	begin, end  int64
-	once        sync.Once
-}
-
-func (m *meter) take(r Record) error {
-	now := time.Now().UnixNano()
-	due, number := int64(binary.LittleEndian.Uint64(r[0:])), binary.LittleEndian.Uint64(r[8:])
-	if number < m.next {
-		m.twice++
-		return nil
-	}
-	m.lost += int64(number - m.next)
-	m.next = number + 1
-	if r[16] != measured {
-		return nil
-	}
-	m.once.Do(func() { m.begin = now })
-	m.end = now
-	m.all.add(now - due)
-	second := m.seconds[due/1e9]
-	if second == nil {
-		second = new(histogram)
-		m.seconds[due/1e9] = second
-	}
-	second.add(now - due)
-	return nil
-}
-
-func (m *meter) report() error {
-	seconds := map[string]string{}
-	for s, h := range m.seconds {
-		seconds[strconv.FormatInt(s, 10)] = h.sparse()
-	}
-	b, err := json.Marshal(map[string]any{
-		"count": m.all.count, "per_s": float64(m.all.count) / (float64(max(m.end-m.begin, 1)) / 1e9), "lost": m.lost, "dup": m.twice, "ended": true, "sec": seconds,
-		"lat": map[string]float64{"p50_us": m.all.at(.5), "p99_us": m.all.at(.99), "p999_us": m.all.at(.999), "max_us": m.all.at(1)},
-	})
-	if err == nil {
-		_, _ = fmt.Fprintf(os.Stdout, "RESULT %s\n", b)
-	}
-	return err
+	return report(measure.Result(m))
 }

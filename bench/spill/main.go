@@ -14,11 +14,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/bench/internal/measure"
 	"github.com/flink-go/flink-go/connectors/datagen"
 )
 
@@ -72,35 +71,33 @@ func (w workload) run(in input) error {
 func compare(name string, limit int) error {
 	for _, skewed := range []bool{false, true} {
 		args := []string{"-one", "-limit", strconv.Itoa(limit), "-skewed=" + strconv.FormatBool(skewed), name}
-		inMemory, _, err := measure(args, "FLINKGO_TASKMANAGER_MEMORY_MANAGED_SIZE=1 tb")
+		inMemory, _, err := runAgain(args, "FLINKGO_TASKMANAGER_MEMORY_MANAGED_SIZE=1 tb")
 		if err != nil {
 			return err
 		}
 		// A TaskManager gives its worker the same GOMEMLIMIT.
-		spilling, peak, err := measure(args, fmt.Sprintf("FLINKGO_TASKMANAGER_MEMORY_PROCESS_SIZE=%d mb", limit),
+		spilling, peak, err := runAgain(args, fmt.Sprintf("FLINKGO_TASKMANAGER_MEMORY_PROCESS_SIZE=%d mb", limit),
 			fmt.Sprintf("GOMEMLIMIT=%dMiB", limit*9/10))
 		if err != nil {
 			return err
 		}
-		ratio, missed := spilling.Seconds()/inMemory.Seconds(), ""
+		ratio, missed := spilling/inMemory, ""
 		if ratio > target {
 			missed = " MISSED"
 		}
-		_, _ = fmt.Fprintf(os.Stdout, "%-8s skewed=%-5v %.1f CPU s in memory, %.1f in %d MiB (peak %d MiB): %.2fx%s\n",
-			name, skewed, inMemory.Seconds(), spilling.Seconds(), limit, peak, ratio, missed)
+		_, _ = fmt.Fprintf(os.Stdout, "%-8s skewed=%-5v %.1f CPU s in memory, %.1f in %d MiB (peak %.0f MiB): %.2fx%s\n",
+			name, skewed, inMemory, spilling, limit, peak, ratio, missed)
 	}
 	return nil
 }
 
-// measure runs this program with more environment variables, and returns its CPU time and peak RSS.
-func measure(args []string, env ...string) (cpu time.Duration, peakMiB int64, err error) {
+// runAgain runs this program with more environment variables, and returns its CPU seconds and peak RSS.
+func runAgain(args []string, env ...string) (cpu, peakMiB float64, err error) {
 	cmd := exec.CommandContext(context.Background(), os.Args[0], args...)
 	cmd.Env = append(os.Environ(), env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return 0, 0, fmt.Errorf("%s: %w: %s", strings.Join(args, " "), err, out)
 	}
-	if usage, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
-		peakMiB = usage.Maxrss >> 10 // KiB on Linux
-	}
-	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), peakMiB, nil
+	cpu, peakMiB = measure.Ended(cmd.ProcessState)
+	return cpu, peakMiB, nil
 }
