@@ -100,6 +100,9 @@ linters:
         text: carryOut(->write)?` should pass|->settled` should pass # what is decided in a call goes on after it
       - linters: [contextcheck]
         text: (close|Close|stop|discard)` should pass # the end has its own deadlines: it comes when the caller's context is over
+      - path: ^internal/(sql|ml)/
+        linters: [staticcheck]
+        text: exists only for the SQL engine # deprecated for users; generic functions cannot go through internal/connector/sqlhooks
       - linters: [noctx]
         text: net\.Listen must not # to bind an address of this machine takes no time
 issues:

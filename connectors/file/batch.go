@@ -17,6 +17,8 @@ import (
 )
 
 // BatchFormat describes text files whose rows are read in batches of type T, such as columns.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchFormat[T any] struct {
 	Name       string // shown in plans
 	MaxRows    int    // of a batch
@@ -37,6 +39,8 @@ type BatchFormat[T any] struct {
 }
 
 // Info describes a file that is read.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type Info struct {
 	Path     string // or URL
 	Size     int64
@@ -55,6 +59,8 @@ type headerDecoder interface {
 }
 
 // BatchDecoder gathers the rows of some records of a file.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchDecoder[T any] interface {
 	// Begin precedes the first record of each file.
 	Begin(file Info) error
@@ -68,6 +74,8 @@ type BatchDecoder[T any] interface {
 }
 
 // LineBatchDecoder is a BatchDecoder that is faster with many records in one call.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type LineBatchDecoder interface {
 	// AddLines adds one row for each line of text, up to maxRows since Reset. It may stop before any line, which Add
 	// then gets, and must before one without an end. It returns the length of the lines, and the rows as Add does.
@@ -75,6 +83,8 @@ type LineBatchDecoder interface {
 }
 
 // Batches reads text files as batches of rows. A batch has rows of one file. Paths are as for Lines.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func Batches[T any](path string, format BatchFormat[T], opts ...Option) stream.Source[T] {
 	c := newConfig(path, opts)
 	c.whole = c.whole || format.Multiline || format.Ordered
@@ -316,6 +326,8 @@ func (f *batchFormat[T]) lineAt(offset int64) int64 {
 }
 
 // BulkBatchReader reads one file of a bulk format in batches.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BulkBatchReader[T any] interface {
 	// Next is that of a BulkReader for a batch. It returns by how many rows of the file it has advanced, with those
 	// that it has left out.
@@ -325,6 +337,8 @@ type BulkBatchReader[T any] interface {
 
 // BulkBatches is Bulk for batches of rows. Positions count rows, so the size of batches may change with a restore.
 // Large files are cut into ranges: a reader takes the groups of rows that start in the range of its Info.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func BulkBatches[T any](
 	name, path string, open func(f io.ReaderAt, info Info, row int64) (BulkBatchReader[T], error), opts ...Option,
 ) stream.Source[T] {
@@ -354,6 +368,8 @@ func (c rowCounter[T]) Next(v *T) error {
 }
 
 // BatchRows tells the rows of batches apart.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchRows[T any] interface {
 	Len(v *T) int
 	// Partition returns a row's value of the partition column with this index. It is valid until the next call.
@@ -361,6 +377,8 @@ type BatchRows[T any] interface {
 }
 
 // BatchEncoder writes the rows of batches as text.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchEncoder[T any] interface {
 	BatchRows[T]
 	// Append appends a row with its line end. An error fails the task.
@@ -368,6 +386,8 @@ type BatchEncoder[T any] interface {
 }
 
 // BatchConverter makes records of the rows of batches.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchConverter[T, R any] interface {
 	BatchRows[T]
 	// Record returns a row as a record that is valid until the next call. An error fails the task.
@@ -376,6 +396,8 @@ type BatchConverter[T, R any] interface {
 
 // WriteBatches writes the rows of batches, which it borrows. Each subtask calls newEncoder. partitions names the
 // partition columns, in place of PartitionBy. Files are as for WriteLines.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func WriteBatches[T any](
 	dir string, partitions []string, newEncoder func() BatchEncoder[T], opts ...SinkOption,
 ) stream.Sink[T] {
@@ -392,6 +414,8 @@ func WriteBatches[T any](
 }
 
 // WriteBulkBatches is WriteBatches for a format of WriteBulk.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func WriteBulkBatches[T, R any](
 	dir, suffix string, partitions []string, newConverter func() BatchConverter[T, R],
 	create func(w io.Writer) (BulkWriter[R], error), opts ...SinkOption,

@@ -9,6 +9,8 @@ import (
 
 // Head returns at most limit bytes from the start of a file's text, decompressed and as UTF-8, and whether that is all
 // of it. info is as Inspect gives it.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func Head(ctx context.Context, info Info, limit int) (text []byte, whole bool, err error) {
 	fs, name, err := resolve(ctx, info.Path)
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 
 // Inspect calls visit for each file of a path, by name, until that returns false. A file is opened when it is first
 // read, and closed when visit returns. Empty files are left out. Paths are as for Lines.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func Inspect(ctx context.Context, path string, visit func(info Info, f io.ReaderAt) (more bool, err error)) error {
 	c := newConfig(path, nil)
 	c.plainOnly = true

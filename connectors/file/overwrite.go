@@ -25,6 +25,8 @@ func Overwrite(partition ...string) SinkOption {
 // PartitionSpelling tells Overwrite which directories of other writers are the same partition, such as month=01 and
 // month=1. spell returns a value of the nth partition column as this sink writes it; "" stands for Hive's default
 // partition. Different escaping is recognized without this option.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func PartitionSpelling(spell func(column int, value string) string) SinkOption {
 	return func(c *sinkConfig) { c.spell = spell }
 }

@@ -96,6 +96,8 @@ const (
 func OnBadRecord(p Policy) Option { return func(c *config) { c.skipBad = p == Skip } }
 
 // Only leaves out the files for whose path or URL a function returns false. Subtasks call it before they open a file.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func Only(wanted func(path string) bool) Option { return func(c *config) { c.wanted = wanted } }
 
 // In reads from paths in addition to the one that the source was given: files, directories or patterns.

@@ -16,6 +16,8 @@ import (
 )
 
 // BatchFormat describes records whose rows are read in batches of type T, such as columns.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchFormat[T any] struct {
 	MaxRows    int // of a batch
 	NewDecoder func() BatchDecoder[T]
@@ -24,6 +26,8 @@ type BatchFormat[T any] struct {
 
 // BatchDecoder gathers the rows of some records. If it or a BatchEncoder has a method UseContext(context.Context), that
 // is called first, with a context that ends with the subtask.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchDecoder[T any] interface {
 	// Add adds the rows of a message, which it borrows, or none if it fails. It returns how many there are since Reset.
 	// The bytes of the key and value never change, so rows may refer to them.
@@ -44,6 +48,8 @@ func withContext[C any](ctx context.Context, codec C) C {
 
 // ReadBatches is like ReadMessages for batches of rows. A batch has what one partition had without waiting, and no
 // timestamp.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func ReadBatches[T any](config SourceConfig, format BatchFormat[T]) stream.Source[T] {
 	format.MaxRows = max(format.MaxRows, 1)
 	src := newSource[T](&config, format.NewDecoder == nil, false, nil)
@@ -169,6 +175,8 @@ func (r *batchReader[T]) Position() ([]byte, error) {
 
 // BatchEncoder makes a message of each row of a batch. One that keeps operator state is a stream.CheckpointedFunction,
 // and gets its subtask through a method UseTask(*stream.RuntimeContext).
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchEncoder[T any] interface {
 	Len(v *T) int
 	// Message returns the message of a row, which is valid until the next call. An error fails the task.
@@ -176,6 +184,8 @@ type BatchEncoder[T any] interface {
 }
 
 // WriteBatches is like WriteMessages for the rows of batches, which it borrows. Each subtask calls newEncoder.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func WriteBatches[T any](config SinkConfig, newEncoder func() BatchEncoder[T]) stream.Sink[T] {
 	open := WriteMessages(config, formats.Bytes(), formats.Bytes())
 	info := stream.SinkInfo{

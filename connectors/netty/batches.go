@@ -12,6 +12,8 @@ import (
 )
 
 // BatchFormat describes how the rows of batches of type T, such as columns, are published as records.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchFormat[T any] struct {
 	// Schema is the schema of the records in JSON, as package codec describes it.
 	Schema     []byte
@@ -26,6 +28,8 @@ type BatchFormat[T any] struct {
 }
 
 // RowKind distinguishes the rows of a batch from the markers around a snapshot.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type RowKind uint8
 
 // The kinds of rows.
@@ -36,6 +40,8 @@ const (
 )
 
 // BatchEncoder encodes the rows of batches.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchEncoder[T any] interface {
 	Len(v *T) int
 	// Encode returns a row as a record, which is valid until the next call. key is nil unless the topic is a table. An
@@ -53,6 +59,8 @@ type verbatim struct{}
 func (verbatim) Append(dst []byte, v *encoded) []byte { return append(dst, v.record...) }
 
 // BatchSink is like Sink, but publishes the rows of batches. It does not retain a batch after writing it.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func BatchSink[T any](topic string, format BatchFormat[T], opts ...Option) stream.Sink[T] {
 	o := newOptions(opts)
 	return stream.DescribeSink(o.describe("Sink", topic), func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
@@ -118,6 +126,8 @@ func (s *batchSink[T]) WriteWatermark(ts int64) error {
 
 // BatchDecoder collects records into batches of type T. If it has a Lost() method, an AtMostOnce source that has lost
 // changes of a table calls that method and continues instead of failing.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchDecoder[T any] interface {
 	// ReaderFor returns a reader that adds records of this schema to the batch and ignores its *T argument. earlier is
 	// true if the publisher has since changed its schema.
@@ -129,6 +139,8 @@ type BatchDecoder[T any] interface {
 
 // BatchSource is like Source, but emits batches of up to maxRows records, without timestamps. With AtMostOnce, its
 // subscriber name is unique to the job unless As sets one.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func BatchSource[T any](topic string, maxRows int, newDecoder func() BatchDecoder[T], opts ...Option) stream.Source[T] {
 	src, shared := Source[T](topic, opts...), newOptions(opts)
 	src.Open = func(ctx *stream.RuntimeContext) (stream.Reader[T], error) {

@@ -12,6 +12,8 @@ import (
 
 // Relation names some columns of a table, for programs that know them only at run time, such as the SQL engine. Their
 // values are in PostgreSQL's text form, with times in UTC.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type Relation struct {
 	// DSN returns the connection string. It is called where the subtasks run, for each new session.
 	DSN   func() (string, error)
@@ -41,6 +43,8 @@ func newRelationConfig[O ~func(*config)](r Relation, options []O) *config {
 }
 
 // TextRow is a row of a Relation, or a change to one. A nil value is NULL.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type TextRow struct {
 	Op             Op
 	Values, Before [][]byte // see Change
@@ -53,6 +57,8 @@ type TextRow struct {
 }
 
 // BatchDecoder gathers rows in batches of type T, such as columns.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchDecoder[T any] interface {
 	// Add adds a row, which it borrows, or nothing if it fails. It reports whether the batch is full. An error follows
 	// the error policy, unless it is stream.Permanent.
@@ -63,6 +69,8 @@ type BatchDecoder[T any] interface {
 
 // TableBatches is like [Table] for batches of rows. A table without a key can be read in a job with checkpoints, but a
 // checkpoint from the middle of it cannot be restored.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func TableBatches[T any](r Relation, newDecoder func() BatchDecoder[T], options ...TableOption) stream.Source[T] {
 	c := newRelationConfig(r, options)
 	return stream.Source[T]{
@@ -76,6 +84,8 @@ func TableBatches[T any](r Relation, newDecoder func() BatchDecoder[T], options 
 
 // ChangeBatches is like [Changes] for batches, which have no timestamp. With wholeRows it requires REPLICA IDENTITY
 // FULL.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func ChangeBatches[T any](
 	r Relation, slot string, wholeRows bool, newDecoder func() BatchDecoder[T], options ...ChangesOption,
 ) stream.Source[T] {
@@ -177,6 +187,8 @@ func (r *changeBatches[T]) Next(v *T) (int64, stream.Status, error) {
 }
 
 // BatchEncoder gives access to the rows of batches of type T.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type BatchEncoder[T any] interface {
 	Len(v *T) int
 	// Deletes reports whether a row removes that of its key.
@@ -253,6 +265,8 @@ func (b *batchRecord[T]) load(v *T, row int) error {
 }
 
 // AppendBatches is like [Append] for the rows of batches, which it borrows.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func AppendBatches[T any](r Relation, newEncoder func() BatchEncoder[T], options ...AppendOption) stream.Sink[T] {
 	return describeSink(newRelationConfig(r, options), func(w *writer) (stream.Writer[T], error) {
 		records := newBatchRecord(w, newEncoder())
@@ -289,6 +303,8 @@ func copyBatch[T any](c *copier, records *batchRecord[T], v *T, send func() erro
 // UpsertBatches is like [Upsert] for the rows of batches, which it borrows, and which may also delete. With
 // atCheckpoints it holds the last change of each key in memory and in the checkpoint, and writes it when that is
 // complete. The table then never has a row that a failure takes back.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func UpsertBatches[T any](
 	r Relation, newEncoder func() BatchEncoder[T], atCheckpoints bool, options ...UpsertOption,
 ) stream.Sink[T] {

@@ -15,6 +15,8 @@ import (
 )
 
 // Lookup finds the rows of a Relation by the values of some columns. It belongs to one goroutine.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 type Lookup struct {
 	config  *config
 	width   int // of a row; the further fields of config are the key
@@ -27,6 +29,8 @@ type Lookup struct {
 }
 
 // NewLookup returns a Lookup by the given columns, which repeats a failed query up to retries times in a new session.
+//
+// Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func NewLookup(r Relation, key []string, retries int) *Lookup {
 	width := len(r.Columns)
 	r.Columns = slices.Concat(r.Columns, key)
