@@ -18,15 +18,7 @@ import (
 // without a field get their defaults. Rows are committed in batches and may be repeated after a failure, unless
 // [ExactlyOnce] is set.
 func Append[T any](dsn, table string, options ...AppendOption) stream.Sink[T] {
-	c := newConfig(reflect.TypeFor[T](), dsn, table, options)
-	return describeSink(c, func(w *writer) (stream.Writer[T], error) {
-		rows, err := openCopier(w)
-		if err != nil || c.exactlyOnce == "" {
-			return appendWriter[T]{rows}, err
-		}
-		transactions, err := openTwoPhase(rows)
-		return twoPhaseWriter[T]{transactions}, err
-	})
+	return appendSink(newConfig(reflect.TypeFor[T](), dsn, table, options), oneRecord[T])
 }
 
 // copier collects rows in one of COPY's formats.
@@ -230,13 +222,4 @@ func parseCopyText(text []byte) []byte {
 		return nil
 	}
 	return []byte(copyUnescapes.Replace(string(text)))
-}
-
-type appendWriter[T any] struct{ *copier }
-
-func (w appendWriter[T]) Write(v *T) error {
-	if err := w.add(reflect.ValueOf(v).Elem()); err != nil || !w.full() {
-		return err
-	}
-	return w.startCopy()
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
-	"slices"
 	"strconv"
 
 	"github.com/flink-go/flink-go/api/stream"
@@ -213,9 +212,12 @@ type batchRecord[T any] struct {
 	texts  []string
 }
 
-func newBatchRecord[T any](w *writer, rows BatchEncoder[T]) *batchRecord[T] {
-	w.inBatches = true
-	return &batchRecord[T]{rows, w, reflect.New(w.config.record).Elem(), make([]string, len(w.config.fields))}
+func rowsOf[T any](newEncoder func() BatchEncoder[T]) func(*writer) records[T] {
+	return func(w *writer) records[T] {
+		w.inBatches = true
+		record, texts := reflect.New(w.config.record).Elem(), make([]string, len(w.config.fields))
+		return (&batchRecord[T]{newEncoder(), w, record, texts}).each
+	}
 }
 
 // each fails the task on an error that has no dead letter, because a policy could only drop the rest of the batch.
@@ -268,36 +270,7 @@ func (b *batchRecord[T]) load(v *T, row int) error {
 //
 // Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func AppendBatches[T any](r Relation, newEncoder func() BatchEncoder[T], options ...AppendOption) stream.Sink[T] {
-	return describeSink(newRelationConfig(r, options), func(w *writer) (stream.Writer[T], error) {
-		records := newBatchRecord(w, newEncoder())
-		c, err := openCopier(w)
-		if err != nil || w.config.exactlyOnce == "" {
-			return batchCopier[T]{c, records}, err
-		}
-		transactions, err := openTwoPhase(c)
-		return batchTwoPhase[T]{transactions, records}, err
-	})
-}
-
-type batchCopier[T any] struct {
-	*copier
-	records *batchRecord[T]
-}
-
-func (w batchCopier[T]) Write(v *T) error { return copyBatch(w.copier, w.records, v, w.startCopy) }
-
-type batchTwoPhase[T any] struct {
-	*twoPhase
-	records *batchRecord[T]
-}
-
-func (w batchTwoPhase[T]) Write(v *T) error { return copyBatch(w.copier, w.records, v, w.send) }
-
-func copyBatch[T any](c *copier, records *batchRecord[T], v *T, send func() error) error {
-	if err := records.each(v, func(r reflect.Value, _ bool) error { return c.add(r) }); err != nil || !c.full() {
-		return err
-	}
-	return send()
+	return appendSink(newRelationConfig(r, options), rowsOf(newEncoder))
 }
 
 // UpsertBatches is like [Upsert] for the rows of batches, which it borrows, and which may also delete. With
@@ -308,59 +281,5 @@ func copyBatch[T any](c *copier, records *batchRecord[T], v *T, send func() erro
 func UpsertBatches[T any](
 	r Relation, newEncoder func() BatchEncoder[T], atCheckpoints bool, options ...UpsertOption,
 ) stream.Sink[T] {
-	return describeSink(newRelationConfig(r, options), func(w *writer) (stream.Writer[T], error) {
-		u, err := openUpserter(w)
-		if err == nil {
-			err = u.targets[0].refuseIdentities()
-		}
-		records := newBatchRecord(w, newEncoder())
-		switch t := w.tables[0]; {
-		case err != nil:
-			return nil, err
-		case atCheckpoints:
-			return batchWriteAhead[T]{&writeAhead{upserter: u, places: map[string]int{}}, records}, nil
-		case slices.ContainsFunc(t.all, t.unmapped):
-			p, err := openPartialUpserter(u)
-			return batchPartialUpserter[T]{p, records}, err
-		}
-		return batchUpserter[T]{u, records}, nil
-	})
-}
-
-type batchUpserter[T any] struct {
-	*upserter
-	records *batchRecord[T]
-}
-
-func (w batchUpserter[T]) Write(v *T) error { return editBatch(w.targets[0], w.records, v, w.queue) }
-
-type batchPartialUpserter[T any] struct {
-	*partialUpserter
-	records *batchRecord[T]
-}
-
-func (w batchPartialUpserter[T]) Write(v *T) error {
-	return editBatch(w.targets[0], w.records, v, w.apply)
-}
-
-type batchWriteAhead[T any] struct {
-	*writeAhead
-	records *batchRecord[T]
-}
-
-func (w batchWriteAhead[T]) Write(v *T) error { return editBatch(w.targets[0], w.records, v, w.screen) }
-
-func editBatch[T any](t *target, records *batchRecord[T], v *T, apply func(edit) error) error {
-	return records.each(v, func(record reflect.Value, deletes bool) error {
-		key, err := t.keyOf(record)
-		e := edit{target: t, delete: key}
-		if err == nil && !deletes {
-			e.delete = nil
-			e.upsert, err = t.rowOf(record, key)
-		}
-		if err != nil {
-			return err
-		}
-		return apply(e)
-	})
+	return upsertSink(newRelationConfig(r, options), rowsOf(newEncoder), atCheckpoints)
 }

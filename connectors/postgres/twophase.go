@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -183,13 +182,4 @@ func (w *twoPhase) lostInFailover(ctx context.Context, id, timeline, position st
 func (w *twoPhase) Close() error {
 	closeConn(w.rt.Context(), w.committer)
 	return w.copier.Close()
-}
-
-type twoPhaseWriter[T any] struct{ *twoPhase }
-
-func (w twoPhaseWriter[T]) Write(v *T) error {
-	if err := w.add(reflect.ValueOf(v).Elem()); err != nil || !w.full() {
-		return err
-	}
-	return w.send()
 }

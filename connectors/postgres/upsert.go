@@ -18,13 +18,7 @@ import (
 // transaction each. After a failure they are written again, which leads to the same rows. With a parallelism above 1,
 // KeyBy must send the records of a key to one subtask.
 func Upsert[T any](dsn, table string, options ...UpsertOption) stream.Sink[T] {
-	return describeSink(newConfig(reflect.TypeFor[T](), dsn, table, options), func(w *writer) (stream.Writer[T], error) {
-		u, err := openUpserter(w)
-		if err == nil {
-			err = u.targets[0].refuseIdentities()
-		}
-		return upsertWriter[T]{u}, err
-	})
+	return upsertSink(newConfig(reflect.TypeFor[T](), dsn, table, options), oneRecord[T], false)
 }
 
 // deadlockTries bounds the repeats of a batch that deadlocks with another writer.
@@ -275,19 +269,4 @@ func (u *upserter) execute(edits []edit, r replay) (err error) {
 		}
 	}
 	return err
-}
-
-type upsertWriter[T any] struct{ *upserter }
-
-func (w upsertWriter[T]) Write(v *T) error {
-	t, record := w.targets[0], reflect.ValueOf(v).Elem()
-	key, err := t.keyOf(record)
-	if err != nil {
-		return err
-	}
-	values, err := t.rowOf(record, key)
-	if err != nil {
-		return err
-	}
-	return w.queue(edit{target: t, upsert: values})
 }
