@@ -40,7 +40,7 @@ type TappedRecord struct {
 
 // Explanation is GET /jobs/:jobid/explain: why the job is slow, behind or not firing, with the proof.
 type Explanation struct {
-	Cause    string         `json:"cause"`    // none, slow-function, hot-key, ...; see docs/rest.md
+	Cause    string         `json:"cause"`    // none, slow-function, hot-key, ...; see docs/operations.md
 	Sentence string         `json:"sentence"` // for people
 	Vertex   *core.VertexID `json:"vertex"`   // null: it is about the whole job
 	Name     string         `json:"vertex-name"`

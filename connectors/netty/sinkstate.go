@@ -213,8 +213,8 @@ func (s *NettySink[T]) restore(schema *codec.Schema, memory int64) (r restored, 
 	return r, nil
 }
 
-// forgetEnded removes sealed, empty journals, except for the newest most. It also keeps all journals of the last sealed
-// era, because subscribers have yet to learn where those ended.
+// forgetEnded removes the journals that have ended and hold no records, except for the `most` newest of them.
+// It also keeps those that the latest rescale ended, because subscribers have yet to learn their last positions.
 func forgetEnded(all []*journal, most int) []*journal {
 	var last int64 // the most recently sealed era
 	for _, j := range all {

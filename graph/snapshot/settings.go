@@ -7,8 +7,8 @@ type settings struct {
 	Settings string `json:"settings"`
 }
 
-// SettingsMeta returns the Meta of a written or declared section that is valid only for certain operator settings.
-// words describes them in readable text, such as "windows of 60000ms every 60000ms", which is compared verbatim.
+// SettingsMeta returns the Meta of a section whose state is valid only for certain operator settings. words describes
+// them, such as "windows of 60000ms every 60000ms". A restore fails unless the operator gives the same text again.
 func SettingsMeta(words string) []byte {
 	b, err := json.Marshal(settings{words})
 	if err != nil {

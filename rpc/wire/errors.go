@@ -89,7 +89,7 @@ func toStatus(method string, err error) error {
 	e, ok := errors.AsType[*core.Error](err)
 	if !ok {
 		e = core.E(shortName(method), core.Internal, "", err)
-	} else if error(e) != err { //nolint:errorlint // is there text around e? It counts too
+	} else if error(e) != err { //nolint:errorlint // keeps the text that wraps e
 		e = core.E(shortName(method), e.Kind, e.ID, err)
 	}
 	detail := &errdetails.ErrorInfo{Reason: e.Kind.String(), Domain: errorDomain, Metadata: map[string]string{

@@ -64,8 +64,8 @@ func (c *Coordinator) Undecided() bool {
 	return sent != nil && (sent.completes != nil || len(sent.invalidated) > 0 || c.final.rollback != nil)
 }
 
-// completeWritten completes the newest checkpoint whose metadata is durable, which supersedes the older ones. If the
-// job stores pointers, it starts that write instead.
+// completeWritten completes the newest checkpoint whose metadata is durable, and drops older ones that are pending.
+// With high availability it only asks to store a pointer to it in the registry, and Stored then completes it.
 func (c *Coordinator) completeWritten() {
 	if c.pointers.inFlight != nil {
 		return

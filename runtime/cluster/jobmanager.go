@@ -320,7 +320,7 @@ func (m *JobManager) lead(ctx context.Context, c *conf.Config, leader *pb.Regist
 	ctl, err := startControl(c, m.log, m.service, d, controlOptions{
 		registry: m.member, leader: leader, ephemeral: m.inMemory, takeOver: conf.HighAvailabilityTakeOverTimeout.Get(c),
 		shutDown:  func() { m.endCluster(c, leader) },                           //nolint:contextcheck // the end of the cluster outlives the session
-		unused:    func(program core.BlobKey) { m.copies.Drop(epoch, program) }, //nolint:contextcheck // as Copies says
+		unused:    func(program core.BlobKey) { m.copies.Drop(epoch, program) }, //nolint:contextcheck // the deletion outlives the session
 		replicate: func(ctx context.Context, program core.BlobKey) error { return m.copies.Spread(ctx, epoch, program) },
 		fetch:     m.copies.Need,
 		storage:   m.storage, checkpointDir: defaultCheckpointDir(c), newDir: makeDefaultDir,

@@ -170,7 +170,8 @@ func (c *checkpoints) releaseOwn(ctx context.Context) error {
 	return c.release(ctx)
 }
 
-// jobContinues reports whether a successor or a later leader will resume the job in the same folder.
+// jobContinues reports whether another JobMaster will resume the job in the same folder. That is so in a cluster that
+// keeps running, if the job has not ended, its end is not stored yet, or it was only suspended.
 func (c *checkpoints) jobContinues() bool {
 	return c.m.cfg.Journal != nil && !c.m.dissolved && (!c.jobEnded || c.journal.onRecorded != nil || c.m.suspended(c.m.exec.Status()))
 }

@@ -236,7 +236,7 @@ func Ask(ctx context.Context, d Dispatcher, id core.JobID) (*scheduler.ArchivedJ
 	j := &status.ArchivedJob
 	answer, err := d.RequestCheckpoints(ctx, &pb.RequestCheckpointsRequest{JobId: id.Bytes()})
 	if err != nil {
-		return j, nil, nil //nolint:nilerr // nobody knows of them
+		return j, nil, nil //nolint:nilerr // the job is reported without its checkpoints
 	}
 	c := new(core.CheckpointStatistics)
 	if err := json.Unmarshal(answer.GetStatistics(), c); err != nil {

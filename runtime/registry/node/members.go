@@ -177,7 +177,7 @@ func (n *Node) promote(ctx context.Context, s raft.Server) error {
 func (n *Node) updateOwnAddress(ctx context.Context) error {
 	me, err := n.member(n.cfg.ID)
 	if err != nil || me.ID != n.server || me.Address == n.transport.LocalAddr() {
-		return nil //nolint:nilerr // who is no member, or no longer, has no address
+		return nil //nolint:nilerr // only a member has an address to update
 	}
 	return n.raftChange(ctx, "move member", n.cfg.ID, func(r *raft.Raft) raft.Future {
 		return r.AddVoter(n.server, n.transport.LocalAddr(), 0, changeTimeout)

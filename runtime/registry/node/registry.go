@@ -30,7 +30,7 @@ func (n *Node) wait(ctx context.Context, ask func() raft.Future) error {
 	n.requestMu.RLock()
 	if n.ctx.Err() != nil {
 		n.requestMu.RUnlock()
-		return context.Cause(n.ctx) //nolint:contextcheck // why the member ended
+		return context.Cause(n.ctx) //nolint:contextcheck // only reads why the member ended
 	}
 	n.requests.Go(func() { done <- ask().Error() }) // ends at the latest when the leader's lease expires
 	n.requestMu.RUnlock()
@@ -45,7 +45,7 @@ func (n *Node) wait(ctx context.Context, ask func() raft.Future) error {
 // endRaft shuts down Raft and closes the connections to other members.
 func (n *Node) endRaft() error {
 	n.requestMu.Lock()   // n.ctx has ended, so no request starts after this barrier
-	n.requestMu.Unlock() //nolint:staticcheck // it was for those who had seen it going on
+	n.requestMu.Unlock() //nolint:staticcheck // the lock only waits for requests that are starting
 	answered := make(chan struct{})
 	go func() { // leaks if a Raft goroutine was aborted, but then the process is exiting
 		n.requests.Wait()
@@ -116,7 +116,7 @@ func (n *Node) retry(ctx context.Context, call func(ctx context.Context) error) 
 		return err
 	})
 	if errors.Is(err, errEnded) {
-		return unavailable("ask registry", context.Cause(n.ctx)) //nolint:contextcheck // why the member ended
+		return unavailable("ask registry", context.Cause(n.ctx)) //nolint:contextcheck // only reads why the member ended
 	}
 	return err
 }
@@ -297,7 +297,7 @@ func (n *Node) Leader(ctx context.Context, known int64) (*pb.RegistryLeader, err
 		carriedOut := n.replica.Changed()
 		leader, changed := n.leaderNow()
 		if leader.GetEpoch() != known || ctx.Err() != nil || n.ctx.Err() != nil {
-			return leader, nil //nolint:nilerr // who leads is known; the caller asks again if it likes
+			return leader, nil //nolint:nilerr // a long poll ends with the current leader
 		}
 		select {
 		case <-changed:

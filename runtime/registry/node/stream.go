@@ -230,7 +230,7 @@ func (s *streams) handshake(raw net.Conn) (net.Conn, error) {
 		return nil, errors.New(me.Problem)
 	}
 	if g.Ask {
-		return nil, nil //nolint:nilnil // answered, which is all that was wanted
+		return nil, nil //nolint:nilnil // a query needs no stream after its answer
 	}
 	s.mu.Lock()
 	s.conns[raw] = raft.ServerID(g.From)

@@ -209,7 +209,7 @@ func (s *store) translate(ctx context.Context, err error) error {
 	if errors.Is(err, io.EOF) { // a broken connection must not pass for the end of a file or listing
 		return fmt.Errorf("%w: %s", io.ErrUnexpectedEOF, err.Error())
 	}
-	switch gcerrors.Code(err) { //nolint:exhaustive // the others are told as they are
+	switch gcerrors.Code(err) { //nolint:exhaustive // other errors are returned unchanged
 	case gcerrors.NotFound:
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
 	case gcerrors.AlreadyExists, gcerrors.FailedPrecondition:
