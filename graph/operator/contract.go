@@ -146,6 +146,8 @@ type Context struct {
 
 	// Restored is the operator's state in the restored checkpoint, or nil if the attempt starts without state.
 	Restored *snapshot.Restored
+	// Checkpoint finds the restored state of any operator by its UID. It may be nil; see RestoredOf.
+	Checkpoint func(uid string) *snapshot.Restored
 	// Passes means that the input had ended in the checkpoint. The operator gets no records and only commits.
 	Passes bool
 	// Checkpointing is set if the job takes periodic checkpoints. Otherwise side effects need not wait for one.
@@ -164,6 +166,14 @@ type Context struct {
 	state *keyed.Backend
 
 	declares bool // see Declaring; Task cannot tell, because a factory may wrap it
+}
+
+// RestoredOf returns what another operator of the job restores, or nil. It is for the operators of this module.
+func (c *Context) RestoredOf(uid string) *snapshot.Restored {
+	if c.Checkpoint == nil {
+		return nil
+	}
+	return c.Checkpoint(uid)
 }
 
 // Spill opens an account for memory and spill files, which the caller closes. It is for the operators of this module.

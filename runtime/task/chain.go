@@ -259,6 +259,9 @@ func (t *Task) operatorContext(i int) *operator.Context {
 	if t.disk != nil {
 		ctx.Disk = t.disk
 	}
+	if t.from != nil {
+		ctx.Checkpoint = t.from.ByUID
+	}
 	if ctx.Restored != nil {
 		ctx.KeyedState().Restore(ctx.Restored)
 	}

@@ -44,6 +44,8 @@ type Restored struct {
 	Checkpoint int64
 	// Operators holds the checkpointed state of the chain's operators.
 	Operators map[core.OperatorID]*snapshot.Restored
+	// ByUID finds that of any operator of the job. It may be nil.
+	ByUID func(uid string) *snapshot.Restored
 	// Files reads the files of a state store on disk. If Reuse is set, the task's own checkpoints may refer to them.
 	Files keyed.Files
 	Reuse bool

@@ -144,6 +144,16 @@ func (c *checkpointing) restore(
 		// Files of a savepoint or of another job may be deleted at any time. Sharing also works only within one folder.
 		Reuse: m.GetKind() == operator.Checkpoint.String() && own && c.inOwnDirectory(in),
 		Files: restoredFiles{source},
+		ByUID: func(uid string) *snapshot.Restored {
+			for i := range c.job.Vertices {
+				for _, op := range c.job.Vertices[i].Operators {
+					if op.UID == uid {
+						return source.Restored(ctx, op.ID, in.GetAllowNonRestored())
+					}
+				}
+			}
+			return nil
+		},
 	}
 	if own {
 		r.Accumulators = accumulators.Of(m, v, subtask)

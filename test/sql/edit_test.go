@@ -176,6 +176,29 @@ var edits = []edit{
 		bag("SELECT cust, COUNT(*), MAX(amount) FILTER (WHERE phase > 1)" + hopping + byWindow),
 	},
 	{
+		"aggregates that keep values in slices", []string{
+			"INSERT INTO bag (k, a) SELECT cust, COUNT(DISTINCT item)" + hopping + byWindow,
+			"INSERT INTO bag (k, b, a) SELECT cust, HASH_CODE(LISTAGG(item)), COUNT(DISTINCT item)" + hopping + byWindow,
+			"INSERT INTO bag SELECT cust, COUNT(DISTINCT item), HASH_CODE(LISTAGG(item)), 1" + hopping + byWindow,
+		}, []string{`empty LISTAGG(orders.item, ",")`, ""},
+		bag("SELECT cust, COUNT(DISTINCT item), HASH_CODE(LISTAGG(item) FILTER (WHERE phase > 1)), " +
+			"IF(window_end >= TIMESTAMP '1970-01-01 00:01:20', 1, CAST(NULL AS INT))" + hopping + byWindow),
+	},
+	{
+		"windows stay when slices would do", []string{
+			"INSERT INTO bag (k, a) SELECT cust, COUNT(*)" + hopping + byWindow + " HAVING MAX(id + SECOND(window_end)) >= 0",
+			"INSERT INTO bag (k, a) SELECT cust, COUNT(*)" + hopping + byWindow,
+		}, []string{"removed MAX(orders.id + EXTRACT(SECOND, window_end))"}, bag("SELECT cust, COUNT(*)" + hopping + byWindow),
+	},
+	{
+		"a wider argument in slices", []string{
+			"INSERT INTO bag (k, a, b) SELECT cust, SUM(DISTINCT amount), MAX(amount)" + hopping + byWindow,
+			"INSERT INTO bag (k, a, b) SELECT cust, CAST(SUM(DISTINCT CAST(amount AS DECIMAL(30, 2))) AS INT), " +
+				"CAST(MAX(CAST(amount AS DECIMAL(30, 2))) AS INT)" + hopping + byWindow,
+		}, []string{"migrated MAX(orders.amount), migrated SUM(DISTINCT orders.amount)"},
+		bag("SELECT cust, SUM(DISTINCT amount), MAX(amount)" + hopping + byWindow),
+	},
+	{
 		"an aggregate in open sessions", []string{
 			"INSERT INTO bag (k, a) SELECT cust, COUNT(*)" + sessions + byWindow,
 			"INSERT INTO bag (k, b, a) SELECT cust, MAX(amount), COUNT(*)" + sessions + byWindow,
@@ -332,6 +355,12 @@ var edits = []edit{
 	},
 
 	// Without a query in want, the edit is refused.
+	{
+		"slices cannot become windows", []string{
+			"INSERT INTO bag (k, a) SELECT cust, COUNT(*)" + hopping + byWindow,
+			"INSERT INTO bag (k, a, b) SELECT cust, COUNT(*), SUM(id + SECOND(window_start))" + hopping + byWindow,
+		}, []string{"dropped more slices, dropped slices, refused groups"}, nil,
+	},
 	{
 		"a filter on a changelog", []string{byRegion + joined + "GROUP BY region", byRegion + joined + "WHERE region > 0 GROUP BY region"},
 		[]string{"refused rows"}, nil,

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Aggregations that combine have their own operators for HOP, CUMULATE and SESSION. A call that cannot be combined
-// turns them off, and both must drop the same late rows.
+// Aggregations have their own operators for HOP, CUMULATE and SESSION. A bound of the window in an argument turns them
+// off, and both must drop the same late rows.
 func TestCombinedWindowsAgreeWithRowByRow(t *testing.T) {
 	functions := []string{
 		"SESSION(TABLE t PARTITION BY a, DESCRIPTOR(ts), INTERVAL '3' SECOND)",
@@ -39,7 +39,7 @@ func TestCombinedWindowsAgreeWithRowByRow(t *testing.T) {
 			must(t, err)
 			return finalRows(t, output)
 		}
-		want := run("1", "SUM(CAST(COALESCE(a, 0) + 1 AS DOUBLE))")
+		want := run("1", "SUM(CAST(SECOND(window_start) + 1 AS DOUBLE))")
 		sameRows(t, fmt.Sprint("seed ", seed), run(g.one("1", "7", "1024"), "COUNT(*)"), want)
 		if len(want) < 20 {
 			t.Errorf("seed %d has only %d rows", seed, len(want))

@@ -255,6 +255,10 @@ func (j Job) refusal(uid string, was, now *Operator) string {
 	switch {
 	case len(was.Inputs) != len(now.Inputs) || was.Role != now.Role:
 		return "it is the state of another kind of operator"
+	case was.SliceBounds != nil && now.SliceBounds == nil:
+		return "its windows are stored as slices, which cannot serve a user-defined aggregate function, a " +
+			"non-deterministic expression, or a bound of the window in a condition or an argument: undo that edit, or " +
+			"write to another table"
 	case was.Plan == now.Plan:
 		return ""
 	case j.tookPlace(uid, was, now):

@@ -82,7 +82,7 @@ func Start(now *Operator) Edit {
 // unchanged is the Edit that keeps all, with what earlier edits have left behind in was.
 func unchanged(was, now *Operator) Edit {
 	next := now.Stored()
-	next.Inputs = slices.Clone(now.Inputs)
+	next.Inputs, next.SliceBounds = slices.Clone(now.Inputs), was.SliceBounds
 	for i := range next.Inputs {
 		in, old := &next.Inputs[i], was.Inputs[i]
 		in.Lacking, in.Rounded, in.Refill, in.Backfill = old.Lacking, old.Rounded, old.Refill, old.Backfill

@@ -30,7 +30,14 @@ func (e extreme) accumulation() accumulation {
 			a.A = x
 		}
 	}
-	return accumulation{add, e.revise, widenExtreme, e.result}
+	return accumulation{add, e.revise, widenExtreme, e.result, e.merge, false}
+}
+
+func (e extreme) merge(_ *Call, a, other *Accumulator) {
+	if a.N == 0 || other.S == "" && cmp.Compare(other.A, a.A) == int(e) || other.S != "" && e.better(other.S, a.S) {
+		a.A, a.S = other.A, other.S
+	}
+	a.N += other.N
 }
 
 func (e extreme) better(a, b string) bool { return vector.ComparePacked(a, b)*int(e) > 0 }
@@ -102,9 +109,6 @@ func (e extreme) merging() *merging {
 		takes:      func(*Call) bool { return true },
 		newColumn:  func(c *Call) partialColumn { return e.column(c, new(rawmem.Slab).Clone) },
 		addPartial: addPartial,
-		merge: func(c *Call, a, other *Accumulator) {
-			addPartial(c, a, other.N, cmp.Or(other.S, string(vector.PackInt(nil, other.A))))
-		},
 	}
 }
 

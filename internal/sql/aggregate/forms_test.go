@@ -94,8 +94,7 @@ func (s *sample) added(all []Accumulator, from, to int, weight int64) []Accumula
 		all = make([]Accumulator, testGroups)
 	}
 	for i := from; i < to; i++ {
-		row := []string{string(s.batch.Columns[0].Pack(nil, i)), string(s.batch.Columns[1].Pack(nil, i))}
-		s.Add(&all[s.groups[i]], row, weight)
+		s.Add(&all[s.groups[i]], s.row(i), weight)
 	}
 	return all
 }

@@ -19,21 +19,34 @@ type accumulation struct {
 	revise adder // for a Retractable call
 	widen  widener
 	result func(c *Call, a *Accumulator) (vector.Value, error)
+	merge  merger // nil if the accumulator grows with its input
+	// ordered says that the result may depend on the order of the rows.
+	ordered bool
 }
+
+// merger adds to an accumulator the rows of another, which has some. The call is not Retractable.
+type merger func(c *Call, a, other *Accumulator)
 
 // reversible is the accumulation of a function whose accumulator can always take a row back.
 func reversible(add adder, result func(*Call, *Accumulator) (vector.Value, error)) accumulation {
-	return accumulation{add, add, widenValues, result}
+	return accumulation{add, add, widenValues, result, nil, true}
+}
+
+// tallying is reversible for a function that keeps all its values in Counts.
+func tallying(add adder, result func(*Call, *Accumulator) (vector.Value, error)) accumulation {
+	return accumulation{add, add, widenValues, result, nil, false}
 }
 
 func summing(result func(*Call, *Accumulator) (vector.Value, error)) accumulation {
-	return accumulation{addSum, addSum, widenSum, result}
+	return accumulation{addSum, addSum, widenSum, result, mergeSum, false}
 }
 
 // counting has no adders, because N is all that it needs.
-var counting = reversible(nil, func(_ *Call, a *Accumulator) (vector.Value, error) {
-	return vector.Value{Int: a.N}, nil
-})
+var counting = accumulation{
+	widen:  widenValues,
+	result: func(_ *Call, a *Accumulator) (vector.Value, error) { return vector.Value{Int: a.N}, nil },
+	merge:  func(_ *Call, a, other *Accumulator) { a.N += other.N },
+}
 
 func addCounted(_ *Call, a *Accumulator, packed string, weight int64) {
 	count(&a.more().Counts, packed, weight)
@@ -70,7 +83,14 @@ func byArrival(last bool) accumulation {
 			a.S = values.At(0)
 		}
 	}
-	return accumulation{add, reviseStored, widenValues, func(c *Call, a *Accumulator) (vector.Value, error) {
+	// In a slice, A and B number the first and the last row in the order of arrival.
+	merge := func(_ *Call, a, other *Accumulator) {
+		if a.N == 0 || last && other.B > a.B || !last && other.A < a.A {
+			a.S, a.A, a.B = other.S, other.A, other.B
+		}
+		a.N += other.N
+	}
+	result := func(c *Call, a *Accumulator) (vector.Value, error) {
 		switch {
 		case !c.Retractable || a.More.Arrivals != nil:
 			return unpack(a.S), nil
@@ -79,7 +99,8 @@ func byArrival(last bool) accumulation {
 		default:
 			return unpack(a.More.List[0]), nil
 		}
-	}}
+	}
+	return accumulation{add, reviseStored, widenValues, result, merge, true}
 }
 
 // join is strings.Join within the limit on a value's size.

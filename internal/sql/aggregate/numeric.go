@@ -41,14 +41,7 @@ func addSum(c *Call, a *Accumulator, packed string, weight int64) {
 			addCounted(c, a, packed, weight)
 			return
 		}
-		total, lost := a.floats()
-		x := v.Float * float64(weight)
-		next := total + x
-		part := next - total
-		if isFinite(next) {
-			lost += (total - (next - part)) + (x - part)
-		}
-		a.setFloats(next, lost)
+		a.addFloat(v.Float*float64(weight), 0)
 		return
 	}
 	if vector.Class(packed[0]-1) == vector.Ints {
@@ -58,12 +51,46 @@ func addSum(c *Call, a *Accumulator, packed string, weight int64) {
 		negative := decimal.Neg(decimal.Int128{Lo: v.Int, Hi: v.High})
 		v.Int, v.High = negative.Lo, negative.Hi
 	}
-	low, carry := bits.Add64(uint64(a.A), uint64(v.Int), 0)
-	high := a.B + v.High + int64(carry)
-	if (a.B^high)&(v.High^high) < 0 {
-		count(&a.more().Counts, carried, v.High>>63|1)
+	a.addExact(v.Int, v.High)
+}
+
+// addFloat adds a sum with its rounding error.
+func (a *Accumulator) addFloat(x, xLost float64) {
+	total, lost := a.floats()
+	next := total + x
+	part := next - total
+	if isFinite(next) {
+		lost += (total - (next - part)) + (x - part) + xLost
 	}
-	a.A, a.B = int64(low), high
+	a.setFloats(next, lost)
+}
+
+func (a *Accumulator) addExact(low, high int64) {
+	sum, carry := bits.Add64(uint64(a.A), uint64(low), 0)
+	next := a.B + high + int64(carry)
+	if (a.B^next)&(high^next) < 0 {
+		count(&a.more().Counts, carried, high>>63|1)
+	}
+	a.A, a.B = int64(sum), next
+}
+
+func mergeSum(c *Call, a, other *Accumulator) {
+	if c.Type.IsFloat() {
+		a.addFloat(other.floats())
+	} else {
+		a.addExact(other.A, other.B)
+	}
+	a.mergeCounts(other)
+}
+
+// mergeCounts adds up N, and what is counted apart from A and B.
+func (a *Accumulator) mergeCounts(other *Accumulator) {
+	a.N += other.N
+	if other.More != nil {
+		for packed, n := range other.More.Counts {
+			count(&a.more().Counts, packed, n)
+		}
+	}
 }
 
 func isFinite(x float64) bool { return !math.IsNaN(x) && !math.IsInf(x, 0) }
@@ -166,7 +193,7 @@ func toFloat(t types.Type, v vector.Value) float64 {
 // variance uses Welford's method: A is the mean, and B the sum of squared distances from it. That cannot take back a
 // large value without losing the small ones, so retractable calls keep exact sums instead.
 func variance(correction int64, root bool) accumulation {
-	return accumulation{addDeviation, reviseDeviation, keepFloats, func(c *Call, a *Accumulator) (vector.Value, error) {
+	result := func(c *Call, a *Accumulator) (vector.Value, error) {
 		if a.N <= correction {
 			return vector.Value{Null: true}, nil
 		}
@@ -182,7 +209,17 @@ func variance(correction int64, root bool) accumulation {
 			x = math.Sqrt(x)
 		}
 		return c.fromFloat(x)
-	}}
+	}
+	return accumulation{addDeviation, reviseDeviation, keepFloats, result, mergeDeviations, false}
+}
+
+// mergeDeviations is the formula of Chan, Golub and LeVeque. N also counts infinities, but then the result is NaN.
+func mergeDeviations(_ *Call, a, other *Accumulator) {
+	mean, squares := a.floats()
+	otherMean, otherSquares := other.floats()
+	shift := (otherMean - mean) * (float64(other.N) / float64(a.N+other.N))
+	a.setFloats(mean+shift, squares+otherSquares+float64(a.N)*shift*(otherMean-mean))
+	a.mergeCounts(other)
 }
 
 func addDeviation(c *Call, a *Accumulator, packed string, weight int64) {

@@ -1,7 +1,6 @@
 package aggregate
 
 import (
-	"math/bits"
 	"slices"
 
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -14,7 +13,6 @@ type merging struct {
 	newColumn func(c *Call) partialColumn
 	// addPartial adds the partial result of n > 0 rows. It gets what follows n, and returns what follows that.
 	addPartial func(c *Call, a *Accumulator, n int64, packed string) (rest string)
-	merge      func(c *Call, a, other *Accumulator) // other has rows
 	// countsRepeats says that DISTINCT changes the result.
 	countsRepeats bool
 }
@@ -33,7 +31,6 @@ var mergeCounts = &merging{
 		a.N += n
 		return packed
 	},
-	merge:         func(_ *Call, a, other *Accumulator) { a.N += other.N },
 	countsRepeats: true,
 }
 
@@ -43,16 +40,11 @@ var mergeSums = &merging{
 	addPartial: func(_ *Call, a *Accumulator, n int64, packed string) string {
 		low, rest := vector.UnpackInt(packed)
 		high, rest := vector.UnpackInt(rest)
-		a.addPartialSum(n, low, high)
+		a.N += n
+		a.addExact(low, high)
 		return rest
 	},
-	merge:         func(_ *Call, a, other *Accumulator) { a.addPartialSum(other.N, other.A, other.B) },
 	countsRepeats: true,
-}
-
-func (a *Accumulator) addPartialSum(n, low, high int64) {
-	sum, carry := bits.Add64(uint64(a.A), uint64(low), 0)
-	a.N, a.A, a.B = a.N+n, int64(sum), a.B+high+int64(carry)
 }
 
 // Combinable reports whether the call has partial results, whose order does not matter.
@@ -166,20 +158,25 @@ func (c *Call) AddPartial(a *Accumulator, packed string) (rest string) {
 	return c.function.merging.addPartial(c, a, n, rest)
 }
 
-// Merge adds to an accumulator of a Combinable call the rows of another.
+// Merge adds to an accumulator the rows of another. The call is Combinable, or its function has a merger.
 func (c *Call) Merge(a, other *Accumulator) {
 	switch {
 	case other.N == 0:
 	case c.Distinct:
-		for packed := range other.More.Distinct {
-			c.addValue(a, packed, 1)
-		}
-		var packed []byte
-		other.More.SeenInts.each(func(x int64) {
-			packed = vector.PackInt(packed[:0], x)
-			c.addValue(a, rawmem.String(packed), 1)
-		})
+		other.More.eachDistinct(func(packed string) { c.addValue(a, packed, 1) })
 	default:
-		c.function.merging.merge(c, a, other)
+		c.function.merge(c, a, other)
 	}
+}
+
+// eachDistinct calls f with the values of a call with DISTINCT that is not Retractable. Each is valid during its call.
+func (m *Collections) eachDistinct(f func(packed string)) {
+	for packed := range m.Distinct {
+		f(packed)
+	}
+	var packed []byte
+	m.SeenInts.each(func(x int64) {
+		packed = vector.PackInt(packed[:0], x)
+		f(rawmem.String(packed))
+	})
 }

@@ -43,7 +43,7 @@ var functions = map[string]*function{
 	"STDDEV_POP":  {takes(wideDecimal(6)), variance(0, true), notMerged, newVarianceColumn},
 	"STDDEV_SAMP": {takes(wideDecimal(6)), variance(1, true), notMerged, newVarianceColumn},
 	"STDDEV":      {takes(wideDecimal(6)), variance(1, true), notMerged, newVarianceColumn},
-	"PERCENTILE":  {percentileSignature, reversible(addWithFrequency, percentile), notMerged, noColumn},
+	"PERCENTILE":  {percentileSignature, tallying(addWithFrequency, percentile), notMerged, noColumn},
 
 	"FIRST_VALUE":  {takes(same).with(Syntax{NullTreatment: true}), byArrival(false), notMerged, firstRow.newColumn},
 	"LAST_VALUE":   {takes(same).with(Syntax{NullTreatment: true}), byArrival(true), notMerged, lastRow.newColumn},
@@ -54,7 +54,7 @@ var functions = map[string]*function{
 		takes(arrayOf).with(Syntax{NullTreatment: true}).keepingNulls().joining((*vector.Vector).Pack),
 		reversible(addListed, arrayAgg), notMerged, noColumn,
 	},
-	"COLLECT": {takes(multisetOf).neverNull(), reversible(addCounted, collect), notMerged, noColumn},
+	"COLLECT": {takes(multisetOf).neverNull(), tallying(addCounted, collect), notMerged, noColumn},
 	"JSON_ARRAYAGG": {
 		takes(same).with(Syntax{OfRow: "JSON_ARRAY"}).neverNull(), reversible(addListed, jsonArray), notMerged, noColumn,
 	},

@@ -11,8 +11,8 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/types"
 )
 
-// maxWindowsPerRow bounds HOP and CUMULATE, which repeat a row for each of its windows.
-const maxWindowsPerRow = 10000
+// maxWindowsPerRow bounds HOP and CUMULATE, which emit a result, or even the row, for each window of a row.
+const maxWindowsPerRow = 100000
 
 var (
 	windowParameters = map[logical.WindowKind][]string{

@@ -47,8 +47,16 @@ func (d *Described) AfterRestore() error {
 }
 
 // stored returns the description in the checkpoint, or nil. All subtasks have written the same.
-func (d *Described) stored() (was *sqlstate.Operator, err error) {
-	err = d.op.Restored.Find(snapshot.Raw, sqlstate.Section, func(p *snapshot.Part, section int) (err error) {
+func (d *Described) stored() (*sqlstate.Operator, error) { return storedIn(d.op.Restored) }
+
+// StoresSlices reports whether an aggregation that can store slices does so, after it has restored some state or none.
+func StoresSlices(restored *snapshot.Restored) (bool, error) {
+	was, err := storedIn(restored)
+	return was == nil || was.SliceBounds != nil, err
+}
+
+func storedIn(restored *snapshot.Restored) (was *sqlstate.Operator, err error) {
+	err = restored.Find(snapshot.Raw, sqlstate.Section, func(p *snapshot.Part, section int) (err error) {
 		if was == nil {
 			was, err = sqlstate.Parse(p.Sections[section].Meta)
 		}

@@ -1,12 +1,12 @@
 package physical
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/expr"
+	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
 	"github.com/flink-go/flink-go/internal/sql/streaming"
 )
@@ -29,21 +29,34 @@ func (p *planner) combine(n *logical.Node, op logical.Aggregate) *Node {
 		return nil
 	}
 	in, groups := n.Inputs[0], p.keyByKey(streaming.Aggregate(n, op, true))
-	partials := Exchange{Keys: op.Keys, Sender: streaming.Combine(n, op, nil), Local: "Local" + groups.Name}
+	partials := Exchange{Keys: op.Keys, Sender: streaming.Combine(n, op), Local: "Local" + groups.Name}
 	return p.keyedAfter(groups, "Global"+groups.Name, exchange(p.node(in), in, partials))
 }
 
-// sliceWindows combines a row once, and not for each of its windows of HOP or CUMULATE.
+// maxRepeatedInBatch is the most windows for which batch mode repeats a row. Its own operators are faster per row than
+// slices, and spill all that they keep.
+const maxRepeatedInBatch = 64
+
+// sliceWindows aggregates a row once, and not for each of its windows of HOP or CUMULATE.
 func (p *planner) sliceWindows(n *logical.Node, op logical.Aggregate) *Node {
 	w := slicesOf(n)
-	if w == nil {
+	if w == nil || p.runsInBatch(n) && w.Window.Size/w.Window.Step <= maxRepeatedInBatch {
 		return nil
 	}
-	groups := p.keyByKey(streaming.Aggregate(n, op, true))
-	local := fmt.Sprintf("Local%s, from slices to %s size %s step %s", groups.Name, w.Window.Kind,
+	in, slicing := n.Inputs[0], streaming.Slicing{Windows: w.Windows, Partial: combines(n, op)}
+	groups, packed := p.keyByKey(streaming.AggregateSlices(n, op, slicing)), streaming.PackSlices(n, op, slicing)
+	title := fmt.Sprintf("%s, from slices to %s size %s step %s", groups.Name, w.Window.Kind,
 		logical.Span(w.Window.Size), logical.Span(w.Window.Step))
-	partials := Exchange{Keys: op.Keys, Sender: streaming.Combine(n, op, &w.Windows), Local: local}
-	return p.keyedAfter(groups, "Global"+groups.Name, exchange(p.node(w.input), n.Inputs[0], partials))
+	var id *identity.Identity
+	routed := Exchange{Keys: w.Keys(op), Sender: streaming.RouteSlices(n, op, slicing, func() string { return id.UID })}
+	sliced := p.keyedAfter(groups, title, exchange(chain(p.node(w.input), in, packed), in, routed))
+	id = sliced.Op.(Keyed).Identity
+	for place, bound := range w.Bounds {
+		if bound != streaming.NoBound {
+			id.SliceBounds = append(id.SliceBounds, place)
+		}
+	}
+	return sliced
 }
 
 // mergeSessions runs SESSION and its GROUP BY as one operator, which keeps accumulators and no rows.
@@ -61,7 +74,9 @@ func (p *planner) mergeSessions(n *logical.Node, op logical.Aggregate) *Node {
 // slicesOf returns nil unless n can aggregate slices.
 func slicesOf(n *logical.Node) *windowedInput {
 	return windowedInputOf(n, func(function *logical.Node, op logical.Window) *logical.Node {
-		if op.Kind != logical.Hop && op.Kind != logical.Cumulate {
+		calls := n.Op.(logical.Aggregate).Calls
+		unsliceable := slices.ContainsFunc(calls, func(c aggregate.Call) bool { return !c.Sliceable() })
+		if op.Kind != logical.Hop && op.Kind != logical.Cumulate || n.Inputs[0].Updating || unsliceable {
 			return nil
 		}
 		size, tumble := streaming.SliceSize(op), *function
@@ -82,7 +97,7 @@ func sessionsOf(n *logical.Node) (w *windowedInput, keys []int) {
 		exprs := append(in.Refs(), in.Ref(op.Time), in.Ref(op.Time), in.Ref(op.Time))
 		return logical.New(session.Pos, logical.Project{Exprs: exprs}, session.Columns, in)
 	})
-	if w == nil || w.filtered { // a row that a filter removes still joins two sessions
+	if w == nil || !combinesWindows(n) || w.filtered { // a row that a filter removes still joins two sessions
 		return nil, nil
 	}
 	var partition []int
@@ -98,10 +113,20 @@ func sessionsOf(n *logical.Node) (w *windowedInput, keys []int) {
 	return w, keys
 }
 
-// windowedInputs returns the plans that feed the operator of n, and the window that it applies itself, if any.
+// combinesWindows reports whether an aggregation combines, and emits when the watermark passes a window.
+func combinesWindows(n *logical.Node) bool {
+	op := n.Op.(logical.Aggregate)
+	return op.Closing.Window != nil && combines(n, op)
+}
+
+// windowedInputs returns the plans that fed the operator of n in version 1 of the state, and the window that it applied
+// itself, if any.
 func windowedInputs(n *logical.Node) ([]*logical.Node, *logical.Window) {
-	sessions, _ := sessionsOf(n)
-	if w := cmp.Or(slicesOf(n), sessions); w != nil {
+	w, _ := sessionsOf(n)
+	if w == nil {
+		w = slicesOf(n)
+	}
+	if w != nil && combinesWindows(n) {
 		return []*logical.Node{w.input}, &w.Window
 	}
 	return n.Inputs, nil
@@ -119,11 +144,11 @@ type windowedInput struct {
 // replacement returns the node that takes the place of a window table function, or nil.
 type replacement func(function *logical.Node, op logical.Window) *logical.Node
 
-// windowedInputOf returns nil unless n is an aggregation that combines, uses the bounds of its windows only as keys,
+// windowedInputOf returns nil unless n is an aggregation that emits once, uses the bounds of its windows only as keys,
 // and replace returns a node for their function.
 func windowedInputOf(n *logical.Node, replace replacement) *windowedInput {
 	op, ok := n.Op.(logical.Aggregate)
-	if !ok || op.Closing.Window == nil || !combines(n, op) {
+	if !ok || !op.Closing.Final() {
 		return nil
 	}
 	w := new(windowedInput)
@@ -131,7 +156,8 @@ func windowedInputOf(n *logical.Node, replace replacement) *windowedInput {
 		return nil
 	}
 	w.Bounds = mapped(op.Keys, w.boundOf)
-	if w.Bounds[op.Closing.Key] != streaming.WindowEnd || !slices.Contains(w.Bounds, streaming.WindowStart) ||
+	if !slices.Contains(w.Bounds, streaming.WindowStart) || !slices.Contains(w.Bounds, streaming.WindowEnd) ||
+		op.Closing.Window != nil && w.Bounds[op.Closing.Key] != streaming.WindowEnd ||
 		slices.ContainsFunc(streaming.Arguments(n), w.isBound) {
 		return nil
 	}

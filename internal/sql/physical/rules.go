@@ -41,6 +41,7 @@ func init() {
 		on("normalize", (*planner).normalize),
 		on("assign-windows", (*planner).assignWindows),
 		on("form-sessions", (*planner).formSessions),
+		on("slice-windows", (*planner).sliceWindows),
 
 		on("runtime-filter", (*planner).runtimeFilter),
 		on("hash-aggregate", (*planner).hashAggregate),
@@ -50,7 +51,6 @@ func init() {
 		on("hash-join", (*planner).hashJoin),
 
 		on("merge-sessions", (*planner).mergeSessions),
-		on("slice-windows", (*planner).sliceWindows),
 		on("combine", (*planner).combine),
 		on("aggregate", (*planner).aggregate),
 		on("short-rank", (*planner).shortRank),

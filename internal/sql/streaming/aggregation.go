@@ -123,12 +123,18 @@ func (a *aggregation) row(_ int, r *keyedRow) {
 		}
 		return
 	}
-	for _, column := range a.payload {
-		a.fields[column], rest = vector.Cut(rest)
-	}
+	fields := a.cutFields(rest)
 	for i := range a.op.Calls {
-		a.op.Calls[i].Add(&g.Accumulators[i], a.fields, weight)
+		a.op.Calls[i].Add(&g.Accumulators[i], fields, weight)
 	}
+}
+
+// cutFields returns the arguments in a payload by column of the input.
+func (a *aggregation) cutFields(payload string) []string {
+	for _, column := range a.payload {
+		a.fields[column], payload = vector.Cut(payload)
+	}
+	return a.fields
 }
 
 // appendResults packs the results of a group. Errors are reported when they are new.
@@ -241,10 +247,8 @@ func (a *aggregation) backfill(row string, calls []int) {
 	}
 	g, _ := a.state.ref()
 	a.willChange(g)
-	for _, column := range a.payload {
-		a.fields[column], row = vector.Cut(row)
-	}
+	fields := a.cutFields(row)
 	for _, i := range calls {
-		a.op.Calls[i].Add(&g.Accumulators[i], a.fields, 1)
+		a.op.Calls[i].Add(&g.Accumulators[i], fields, 1)
 	}
 }

@@ -24,8 +24,8 @@ const (
 type combiner struct {
 	*Unit
 	op        logical.Aggregate
-	slicing   *slicing // nil if the rows have their own windows
-	hiddenKey int      // bytes at the end of a key that are not sent
+	sliced    *logical.Window // in whose slices the rows are; nil if they have their own windows
+	hiddenKey int             // bytes at the end of a key that are not sent
 
 	keys     keyNumbers
 	rows     []int64 // by group
@@ -44,17 +44,9 @@ type combiner struct {
 	out     keyedRow
 }
 
-// Combine returns the sender that aggregates the input of n before its exchange. If windows is not nil, the rows are in
-// slices of those windows.
-func Combine(n *logical.Node, op logical.Aggregate, windows *Windows) Chained {
-	sender := combining(n, op.Keys, func(u *Unit) operators.Operator {
-		if windows == nil {
-			return newCombiner(u, op, nil)
-		}
-		return newCombiner(u, op, &slicing{Windows: *windows, size: SliceSize(windows.Window)})
-	})
-	sender.PassesKeepAlives = windows == nil
-	return sender
+// Combine returns the sender that aggregates the input of n before its exchange.
+func Combine(n *logical.Node, op logical.Aggregate) Chained {
+	return keepingKinds(combining(n, op.Keys, func(u *Unit) operators.Operator { return newCombiner(u, op, nil) }))
 }
 
 func combining(n *logical.Node, keys []int, create func(*Unit) operators.Operator) Chained {
@@ -62,8 +54,8 @@ func combining(n *logical.Node, keys []int, create func(*Unit) operators.Operato
 	return Chained{Name: "LocalAggregate", Output: rowType, New: create, Preview: preview}
 }
 
-func newCombiner(u *Unit, op logical.Aggregate, s *slicing) *combiner {
-	c := &combiner{Unit: u, op: op, slicing: s, closes: operator.MaxWatermark}
+func newCombiner(u *Unit, op logical.Aggregate, sliced *logical.Window) *combiner {
+	c := &combiner{Unit: u, op: op, sliced: sliced, closes: operator.MaxWatermark}
 	c.addRows = without(vector.KeepAlive, c.add)
 	for i := range c.op.Calls {
 		c.partials = append(c.partials, aggregate.NewPartials(&c.op.Calls[i]))
@@ -126,12 +118,11 @@ func (c *combiner) addGroup(b *vector.Batch, row int) {
 	if closing.Window == nil {
 		return
 	}
-	closesBy := func(_, end int64) { c.closes = min(c.closes, millis(lastInstant(end, closing.Window.Zone))) }
-	if end := b.Columns[c.op.Keys[closing.Key]].Ints[row]; c.slicing == nil {
-		closesBy(0, end)
-	} else {
-		eachWindow(&c.slicing.Window, end-c.slicing.size, closesBy)
+	end := b.Columns[c.op.Keys[closing.Key]].Ints[row]
+	if c.sliced != nil {
+		end, _ = windowEnds(c.sliced, end-1)
 	}
+	c.closes = min(c.closes, closesInOrder(end, closing.Window.Zone))
 }
 
 func (c *combiner) flush() {
@@ -141,11 +132,7 @@ func (c *combiner) flush() {
 			c.payload = p.Append(c.payload, group)
 		}
 		key := c.keys.key(group)
-		if c.slicing == nil {
-			c.send(key[:len(key)-c.hiddenKey])
-		} else {
-			c.slicing.eachWindow(key, c.send)
-		}
+		c.send(key[:len(key)-c.hiddenKey])
 	}
 	for _, p := range c.partials {
 		p.Reset()

@@ -39,6 +39,12 @@ func NewStateView(o *sqlstate.Operator) (_ *StateView, err error) {
 	}
 	column := func(t sqlstate.Term) logical.Column { return logical.Column{Name: t.Name, Type: parse(t.Type)} }
 	v := &StateView{described: o, keys: mapped(o.Keys, column)}
+	for _, place := range slices.Backward(o.SliceBounds) {
+		if place < 0 || place >= len(v.keys) {
+			return nil, fmt.Errorf("the description of the slices names key %d of %d", place, len(v.keys))
+		}
+		v.keys = slices.Delete(v.keys, place, place+1)
+	}
 	for i, in := range o.Inputs[:min(len(o.Inputs), len(v.inputs))] {
 		v.inputs[i] = mapped(in.Columns, column)
 	}
@@ -133,17 +139,29 @@ func jsonArray(elements [][]byte) json.RawMessage {
 }
 
 func (v *StateView) group(g *group) json.RawMessage {
-	o := v.object()
+	return v.addResults(v.object(), g.Accumulators).bytes()
+}
+
+func (v *StateView) slices(all []aggregate.Slice) json.RawMessage {
+	end := types.Type{Kind: types.Timestamp, Precision: 3}
+	return jsonArray(mapped(all, func(s aggregate.Slice) []byte {
+		o := v.object()
+		o.add(logical.Column{Name: "last window_end", Type: end}, vector.Value{Int: s.Last})
+		return v.addResults(o, s.Accumulators).bytes()
+	}))
+}
+
+func (v *StateView) addResults(o *object, accumulators []aggregate.Accumulator) *object {
 	for i, c := range v.calls {
 		if c == nil {
 			o.raw(v.results[i].Name, []byte(`"(user-defined)"`))
 			continue
 		}
-		result, err := c.Result(&g.Accumulators[i])
+		result, err := c.Result(&accumulators[i])
 		result.Null = result.Null || err != nil && !errors.Is(err, aggregate.ErrOverflow)
 		o.add(v.results[i], result)
 	}
-	return o.bytes()
+	return o
 }
 
 // shape decodes an entry of a state, and shows it.
@@ -224,6 +242,13 @@ var (
 			rows := (*long).ByArrival
 			return withTree(rows.Tree, v.values(rows.Tail))
 		}),
+		moreSlicesState: nodeShape((*StateView).slices),
+		slicesState: shapeOf(func(v *StateView, all *aggregate.Slices) json.RawMessage {
+			o, list := v.object(), func(l aggregate.SliceList) []byte { return withTree(l.Tree, v.slices(l.Tail)) }
+			o.raw("waiting", list(all.Waiting))
+			o.raw("runs", jsonArray(mapped(all.Runs, list)))
+			return o.bytes()
+		}),
 		"session groups": shapeOf(func(v *StateView, s *sessionGroups) json.RawMessage {
 			return jsonArray(mapped(s.Open, func(open sessionGroup) []byte { return v.group(&open.Group) }))
 		}),
@@ -253,7 +278,8 @@ func (v *StateView) Key(schema *serde.Schema, encoded []byte) (json.RawMessage, 
 // Value shows an encoded value, list element or map key of a state for which Type is not "". The rows of a join are
 // the keys of a map, and its values say how often each occurs.
 func (v *StateView) Value(state string, ofMap bool, schema *serde.Schema, encoded []byte) (json.RawMessage, error) {
-	switch hasNodes := slices.Contains(moreRowsStates[:], state) || state == moreValuesState; {
+	switch hasNodes := slices.Contains(moreRowsStates[:], state) || state == moreValuesState ||
+		state == moreSlicesState; {
 	case v.isJoinedVersions(state) && ofMap:
 		return versionsShape(v, schema, encoded)
 	case v.isJoinedVersions(state):

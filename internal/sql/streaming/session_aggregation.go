@@ -50,7 +50,7 @@ func newSessionCombiner(u *Unit, n *logical.Node, op logical.Aggregate, s Sessio
 		Keys: append(slices.Clone(s.Keys), len(n.Inputs[0].Columns)), Calls: append(extremes, op.Calls...),
 		Closing: logical.Closing{AtEnd: true}, // Record says when to emit
 	}, nil)
-	c.hiddenKey = len(vector.PackInt(nil, 0))
+	c.hiddenKey = vector.PackedIntSize
 	return c
 }
 

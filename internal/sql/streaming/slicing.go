@@ -1,8 +1,14 @@
 package streaming
 
 import (
+	"encoding/json"
+	"iter"
 	"slices"
+	"time"
 
+	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/engine/operators"
+	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
@@ -25,18 +31,14 @@ type Windows struct {
 	Bounds []Bound // by key of the aggregation
 }
 
-// slicing aggregates a row once, and not for each of its windows of HOP or CUMULATE. The combiner gets the rows in
-// tumbling windows so short that no window begins or ends inside one, the slices, and repeats the result of a slice for
-// its windows.
-type slicing struct {
+// Slicing describes HOP or CUMULATE and its GROUP BY as one operator. In its input, the rows are in tumbling windows so
+// short that no window begins or ends inside one.
+type Slicing struct {
 	Windows
-	size int64 // of a slice
-
-	fields []string
-	buf    []byte
+	Partial bool // the rows are combined before their exchange
 }
 
-// SliceSize returns the length of the slices of HOP or CUMULATE.
+// SliceSize returns the length of those tumbling windows.
 func SliceSize(w logical.Window) int64 {
 	a, b := w.Size, w.Step
 	for b != 0 {
@@ -45,24 +47,108 @@ func SliceSize(w logical.Window) int64 {
 	return a
 }
 
-// eachWindow turns the key of a slice into those of its windows. Each is valid during the call of f.
-func (s *slicing) eachWindow(key string, f func(key string)) {
-	s.fields = split(s.fields, key)
-	sliceEnd, _ := vector.UnpackInt(s.fields[slices.Index(s.Bounds, WindowEnd)])
-	eachWindow(&s.Window, sliceEnd-s.size, func(start, end int64) {
-		s.buf = s.buf[:0]
-		for i, field := range s.fields {
-			switch s.Bounds[i] {
-			case NoBound:
-				s.buf = append(s.buf, field...)
-			case WindowStart:
-				s.buf = vector.PackInt(s.buf, start)
-			case WindowEnd:
-				s.buf = vector.PackInt(s.buf, end)
-			case WindowTime:
-				s.buf = vector.PackInt(s.buf, lastInstant(end, s.Window.Zone))
-			}
+// Keys returns the keys of an aggregation without the bounds.
+func (w *Windows) Keys(op logical.Aggregate) (columns []int) {
+	for i, column := range op.Keys {
+		if w.Bounds[i] == NoBound {
+			columns = append(columns, column)
 		}
-		f(rawmem.String(s.buf))
-	})
+	}
+	return columns
+}
+
+// sliceKeys are Keys, and then the end of the slice.
+func (w *Windows) sliceKeys(op logical.Aggregate) []int {
+	return append(w.Keys(op), op.Keys[slices.Index(w.Bounds, WindowEnd)])
+}
+
+// appendKey appends the key of a window, of which key has all but the bounds.
+func (w *Windows) appendKey(dst []byte, key string, end int64) []byte {
+	for _, b := range w.Bounds {
+		switch b {
+		case NoBound:
+			var field string
+			field, key = vector.Cut(key)
+			dst = append(dst, field...)
+		case WindowStart:
+			dst = vector.PackInt(dst, windowStart(&w.Window, end))
+		case WindowEnd:
+			dst = vector.PackInt(dst, end)
+		case WindowTime:
+			dst = vector.PackInt(dst, lastInstant(end, w.Window.Zone))
+		}
+	}
+	return dst
+}
+
+// PackSlices returns the operator that makes the records for RouteSlices.
+func PackSlices(n *logical.Node, op logical.Aggregate, s Slicing) Chained {
+	op.Keys = s.sliceKeys(op)
+	op.Closing.Key = len(op.Keys) - 1
+	if s.Partial {
+		return combining(n, op.Keys, func(u *Unit) operators.Operator { return newCombiner(u, op, &s.Window) })
+	}
+	rows := Pack(n.Inputs[0], op.Keys, Arguments(n))
+	rows.Name, rows.PassesKeepAlives = "Pack", false
+	return rows
+}
+
+// RouteSlices returns the sender of AggregateSlices, whose UID it needs only when the job runs.
+func RouteSlices(n *logical.Node, op logical.Aggregate, s Slicing, uid func() string) Chained {
+	payload := Arguments(n)
+	if s.Partial {
+		payload = nil
+	}
+	preview := func(zone *time.Location) Preview {
+		ofSlice := previewRows(n.Inputs[0], s.sliceKeys(op), payload, s.Partial)(zone)
+		ofWindow := previewRows(n.Inputs[0], op.Keys, payload, s.Partial)(zone)
+		return func(record any) iter.Seq[json.RawMessage] {
+			if len(split(nil, record.(*keyedRow).key())) == len(op.Keys) {
+				return ofWindow(record)
+			}
+			return ofSlice(record)
+		}
+	}
+	return Chained{Name: "Exchange", Output: rowType, Preview: preview, New: func(u *Unit) operators.Operator {
+		return &sliceRouter{Unit: u, Windows: s.Windows, aggregation: uid()}
+	}}
+}
+
+// sliceRouter sends a slice to the subtask of its key. If the aggregation has restored state that is keyed by window,
+// it repeats the slice for each window instead.
+type sliceRouter struct {
+	*Unit
+	Windows
+	aggregation string // its UID
+	sliced      bool
+
+	buf  []byte
+	slab rawmem.Slab
+	out  keyedRow
+}
+
+// Open implements operator.Lifecycle.
+func (r *sliceRouter) Open() (err error) {
+	r.sliced, err = identity.StoresSlices(r.Op.RestoredOf(r.aggregation))
+	return err
+}
+
+// Record implements operators.Receiver.
+func (r *sliceRouter) Record(v any, _ int64) {
+	r.Enter()
+	in := v.(*keyedRow)
+	r.out = keyedRow{Packed: in.Packed, KeyLength: in.KeyLength - vector.PackedIntSize}
+	if r.sliced {
+		r.Emit(&r.out, operator.NoTimestamp)
+		return
+	}
+	key := r.out.key()
+	sliceEnd, payload := vector.UnpackInt(r.out.payload())
+	for end, last := windowEnds(&r.Window, sliceEnd-1); end <= last; end += r.Window.Step {
+		r.buf = r.appendKey(r.buf[:0], key, end)
+		length := len(r.buf)
+		r.buf = append(r.buf, payload...)
+		r.out = keyedRow{Packed: r.slab.Clone(rawmem.String(r.buf)), KeyLength: int32(length)}
+		r.Emit(&r.out, operator.NoTimestamp)
+	}
 }

@@ -52,3 +52,14 @@ func lastInstant(end int64, zone *time.Location) int64 {
 	}
 	return local - offset(local-day)
 }
+
+// closesInOrder returns the watermark at which a window has all its rows. That is its lastInstant, unless the clocks
+// skip its end: then it closes when they jump, as in Flink, and so not after a later window.
+func closesInOrder(end int64, zone *time.Location) int64 {
+	last := lastInstant(end, zone)
+	if localTime(last, zone) != end-millisecond {
+		jump, _ := time.UnixMicro(last).In(zone).ZoneBounds()
+		return jump.UnixMilli() - 1
+	}
+	return millis(last)
+}

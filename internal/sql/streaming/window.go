@@ -23,6 +23,22 @@ func eachWindow(w *logical.Window, t int64, f func(start, end int64)) {
 	}
 }
 
+// windowEnds returns the ends of the first and the last of those windows. If there is none, first is after last.
+func windowEnds(w *logical.Window, t int64) (first, last int64) {
+	if w.Kind == logical.Cumulate {
+		return (floorDiv(t-w.Offset, w.Step)+1)*w.Step + w.Offset, (floorDiv(t-w.Offset, w.Size)+1)*w.Size + w.Offset
+	}
+	origin := w.Offset + w.Size
+	return (floorDiv(t-origin, w.Step)+1)*w.Step + origin, floorDiv(t-w.Offset, w.Step)*w.Step + origin
+}
+
+func windowStart(w *logical.Window, end int64) int64 {
+	if w.Kind == logical.Cumulate {
+		return floorDiv(end-1-w.Offset, w.Size)*w.Size + w.Offset
+	}
+	return end - w.Size
+}
+
 // AssignWindows returns the operator of TUMBLE, HOP or CUMULATE.
 func AssignWindows(n *logical.Node, op logical.Window) Chained {
 	return keepingKinds(chainedStep(Label(n), func(u *Unit) step { return assignWindows(u, op) }))

@@ -13,7 +13,8 @@ import (
 // PackedNull is a packed NULL of any type.
 const PackedNull = "\x00"
 
-const packedIntSize = 9
+// PackedIntSize is the length of what PackInt appends.
+const PackedIntSize = 9
 
 // PackInt is Pack for a value of the class Ints that is not NULL.
 func PackInt(dst []byte, x int64) []byte {
@@ -21,14 +22,14 @@ func PackInt(dst []byte, x int64) []byte {
 }
 
 // UnpackInt is the inverse of PackInt.
-func UnpackInt(src string) (x int64, rest string) { return word(src[1:]), src[packedIntSize:] }
+func UnpackInt(src string) (x int64, rest string) { return word(src[1:]), src[PackedIntSize:] }
 
 // UnpackFloat returns the first of some packed values and the others, if it has the class Floats and is not NULL.
 func UnpackFloat(src string) (x float64, rest string, ok bool) {
 	if src[0] != byte(Floats)+1 {
 		return 0, src, false
 	}
-	return math.Float64frombits(uint64(word(src[1:]))), src[packedIntSize:], true
+	return math.Float64frombits(uint64(word(src[1:]))), src[PackedIntSize:], true
 }
 
 // Pack appends the packed form of x.
@@ -114,7 +115,7 @@ func Unpack(src string) (x Value, rest string) {
 // Cut returns the first of some packed values without unpacking it, and the others.
 func Cut(src string) (first, rest string) {
 	if Class(src[0]-1) == Ints {
-		return src[:packedIntSize], src[packedIntSize:]
+		return src[:PackedIntSize], src[PackedIntSize:]
 	}
 	_, rest = Unpack(src)
 	return src[:len(src)-len(rest)], rest
@@ -143,7 +144,7 @@ func UnpackInto(columns []Vector, src string) (rest string) {
 		switch v := &columns[i]; { // the most common values save a call
 		case len(v.Nulls) == 0 && Class(src[0]-1) == Ints:
 			v.Ints = append(v.Ints, word(src[1:]))
-			src = src[packedIntSize:]
+			src = src[PackedIntSize:]
 		case len(v.Nulls) == 0 && Class(src[0]-1) == Strings && src[1] < 0x80:
 			end := 2 + int(src[1])
 			v.Strs = append(v.Strs, src[2:end])

@@ -41,7 +41,7 @@ func (p *Packer) Pack(b *Batch, keys, others []int) []byte {
 }
 
 func (v *Vector) addPackedSizes(sizes []int) {
-	fixed := packedIntSize
+	fixed := PackedIntSize
 	if v.Class == Wide {
 		fixed += 8
 	}
@@ -68,10 +68,10 @@ func (v *Vector) addPackedSizes(sizes []int) {
 func (v *Vector) packAt(buf []byte, at []int, pack func(*Vector, []byte, int) []byte) {
 	if v.Class == Ints && len(v.Nulls) == 0 {
 		for i, x := range v.Ints[:len(at)] {
-			to := buf[at[i]:][:packedIntSize]
+			to := buf[at[i]:][:PackedIntSize]
 			to[0] = byte(Ints) + 1
 			binary.LittleEndian.PutUint64(to[1:], uint64(x))
-			at[i] += packedIntSize
+			at[i] += PackedIntSize
 		}
 		return
 	}
@@ -80,7 +80,7 @@ func (v *Vector) packAt(buf []byte, at []int, pack func(*Vector, []byte, int) []
 		if v.Class == Floats && len(v.Nulls) == 0 && math.Abs(v.Floats[i]) > 0 {
 			buf[start] = byte(Floats) + 1
 			binary.LittleEndian.PutUint64(buf[start+1:], math.Float64bits(v.Floats[i]))
-			at[i] += packedIntSize
+			at[i] += PackedIntSize
 			continue
 		}
 		if v.Class < Strings || v.IsNull(i) || len(v.Strs[i]) >= 0x80 {

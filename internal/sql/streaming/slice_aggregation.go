@@ -1,0 +1,127 @@
+package streaming
+
+import (
+	"errors"
+	"sort"
+
+	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/sql/aggregate"
+	"github.com/flink-go/flink-go/internal/sql/identity"
+	"github.com/flink-go/flink-go/internal/sql/logical"
+	"github.com/flink-go/flink-go/internal/sql/vector"
+	"github.com/flink-go/flink-go/internal/sys/rawmem"
+)
+
+const slicesState, moreSlicesState = "slices", "more slices"
+
+// AggregateSlices returns the operator of a Slicing.
+//
+// State that is keyed by window lies in other key groups than the slices would. So a job that restores such state
+// continues with one group per window, as Aggregate does.
+func AggregateSlices(n *logical.Node, op logical.Aggregate, s Slicing) Keyed {
+	o := Aggregate(n, op, s.Partial)
+	o.State.What = "accumulators per key and slice"
+	o.create = func(k *keyed) logic {
+		groups := newAggregation(k, s.Partial)
+		sliced, err := identity.StoresSlices(k.Op.Restored)
+		k.err = errors.Join(k.err, err)
+		if !sliced {
+			k.Op.Log.Info("the restored state has accumulators per window, so the operator does not store slices")
+			return groups
+		}
+		return newSliceAggregation(groups, s.Windows)
+	}
+	return o
+}
+
+// sliceAggregation emits the windows of a key one by one. Each key has one timer, for its next window.
+type sliceAggregation struct {
+	*aggregation
+	windows Windows
+	slicer  *aggregate.Slicer
+	slices  valueState[aggregate.Slices]
+
+	emitted group
+	buf     []byte
+}
+
+func newSliceAggregation(groups *aggregation, w Windows) *sliceAggregation {
+	a := &sliceAggregation{aggregation: groups, windows: w, slices: newValue[aggregate.Slices](groups.keyed, slicesState)}
+	a.slicer = aggregate.NewSlicer(a.op.Calls, w.Window.Step, newStore[aggregate.Slice](a.keyed, moreSlicesState))
+	a.op.Calls = a.slicer.Results()
+	return a
+}
+
+// closes returns the watermark at which a window is final.
+func (a *sliceAggregation) closes(end int64) int64 {
+	if a.op.Closing.AtEnd {
+		return operator.MaxWatermark
+	}
+	if end != a.lastWindow.end || !a.lastWindow.known {
+		a.lastWindow = closingTime{true, end, closesInOrder(end, a.windows.Window.Zone)}
+	}
+	return a.lastWindow.closes
+}
+
+func (a *sliceAggregation) row(_ int, r *keyedRow) {
+	sliceEnd, rest := vector.UnpackInt(r.payload())
+	rows := int64(1)
+	if a.partial {
+		rows, rest = vector.UnpackInt(rest)
+	}
+	first, last := windowEnds(&a.windows.Window, sliceEnd-1)
+	if first <= last {
+		first = a.firstOpen(first, last, rows)
+	}
+	if first > last {
+		return
+	}
+	all, isNew := a.slices.ref()
+	next := all.Next
+	a.slicer.Change(all, first, last, func(s *aggregate.Slice) {
+		if a.partial {
+			a.slicer.AddPartials(s, rest)
+		} else {
+			a.slicer.Add(all, s, a.cutFields(rest))
+		}
+	})
+	if isNew {
+		a.timers.Set(a.closes(first))
+	} else if all.Next != next {
+		a.timers.Cancel(a.closes(next))
+		a.timers.Set(a.closes(first))
+	}
+}
+
+// firstOpen skips the windows for which some rows are late, and counts the rows for each of those.
+func (a *sliceAggregation) firstOpen(first, last, rows int64) int64 {
+	step, open := a.windows.Window.Step, first
+	if a.closes(first) <= a.watermark {
+		isOpen := func(i int) bool { return a.closes(first+int64(i)*step) > a.watermark }
+		open += step * int64(sort.Search(int((last-first)/step)+1, isOpen))
+	}
+	if all := a.slices.get(); all != nil && len(all.Runs) > 0 { // a rescale can set the watermark back
+		open = max(open, min(all.Next, last+step))
+	}
+	if open > first {
+		a.late.Late((open-first)/step*rows, a.closes(first), max(a.watermark, a.closes(open-step)))
+	}
+	return open
+}
+
+func (a *sliceAggregation) timer(int64) {
+	all, _ := a.slices.ref()
+	a.emitted.Accumulators = a.slicer.Window(all)
+	a.results = a.appendResults(a.results[:0], &a.emitted, true)
+	a.buf = append(a.windows.appendKey(a.buf[:0], a.key, all.Next), a.results...)
+	if a.slicer.Advance(all) {
+		a.timers.Set(a.closes(all.Next))
+	} else {
+		a.slices.Clear()
+	}
+	a.emitRow(vector.Insert, a.strings.Clone(rawmem.String(a.buf)))
+}
+
+func (a *sliceAggregation) migrate(m *identity.Migration) {
+	a.slices.each(a.keyed, func(all *aggregate.Slices) { a.slicer.Migrate(all, m.Calls.From, m.Accumulators) })
+}
