@@ -41,8 +41,10 @@ const EnvPrefix = "FLINKGO_"
 // EnvName is the environment variable that sets key: FLINKGO_ and the key in upper case, with _ for every dot and
 // dash. taskmanager.numberOfTaskSlots is FLINKGO_TASKMANAGER_NUMBEROFTASKSLOTS.
 func EnvName(key string) string {
-	return EnvPrefix + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(key))
+	return EnvPrefix + strings.ToUpper(toUnderscores.Replace(key))
 }
+
+var toUnderscores = strings.NewReplacer(".", "_", "-", "_")
 
 // Dir is the configuration directory that the environment names, "" if none.
 func Dir(environ []string) string {

@@ -124,8 +124,8 @@ func (t *table) findKnown(key string) (knownKey, bool) {
 // keyOfVariable returns the key that an environment variable sets. Where a pattern covers it, the rest of the key
 // cannot be told from the variable's name, and gets dots.
 func (t *table) keyOfVariable(name string) (string, bool) {
-	if key, ok := t.byEnv[name]; ok {
-		return key, true
+	if key, ok := t.byEnv[name]; ok || !strings.HasPrefix(name, EnvPrefix) {
+		return key, ok
 	}
 	for _, g := range t.globs {
 		prefix := strings.TrimSuffix(g.key, "*")
