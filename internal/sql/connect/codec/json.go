@@ -125,6 +125,7 @@ type jsonDecoder struct {
 	row     *object
 	value   vector.Value
 	scratch []byte
+	layout  lineLayout
 
 	fromDebezium bool // a number may be an object with its scale
 }
@@ -136,17 +137,6 @@ func (f JSON) NewDecoder(fields []Field) Decoder {
 
 // jsonLines decodes records that are rows.
 type jsonLines struct{ *jsonDecoder }
-
-func (d jsonLines) DecodeLines(text string, lineEnd byte, b *vector.Batch, maxRows int) (length int) {
-	for b.Len < maxRows {
-		end := strings.IndexByte(text[length:], lineEnd)
-		if end < 0 || !d.addUsualRow(text[length:length+end], b) {
-			break
-		}
-		length += end + 1
-	}
-	return length
-}
 
 func (d jsonLines) Decode(record string, b *vector.Batch) error {
 	if d.addUsualRow(record, b) {
@@ -227,11 +217,7 @@ func (d *jsonDecoder) addUsualRow(text string, b *vector.Batch) bool {
 				continue
 			}
 		}
-		i = d.decode(i, m.node, &d.value)
-		if d.value.Null && m.typ.NotNull {
-			i = failed
-		}
-		v.Append(d.value)
+		i = d.addValue(text, i, m.node, m.column, b)
 	}
 	if d.Space(i) != len(text) || found < len(o.members) && !d.addMissing(b) {
 		truncate(b, o.fields, b.Len)

@@ -71,11 +71,14 @@ func TestJSONLines(t *testing.T) {
 		`{"a":1,"b":"x","c":"2024-02-29 23:59:01.25","d":12.5,"e":"2024-02-29","f":-0.25,"g":123456789012345678}`,
 		`{"a":2147483647,"b":"é\n","c":"2024-02-29 23:59:59","d":"1","e":"1970-01-01","f":1e3,"z":[1],"g":null}`,
 		`{"e": "2000-01-01", "c": "2024-02-29T23:58:00.1239", "a": 0, "a": 3}`, `{"c":"2024-02-29 23:59:01.250"}`,
+		`{"e": "2000-01-01", "a key of more than 16 bytes": 12345678, "g": 1234567, "b": "", "y": "z" }` + "\r",
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		var lines []string
-		for range 40 {
-			lines = append(lines, mutated(t, samples, `0123456789-.: ,"e`))
+		usual := rapid.SampledFrom(samples).Draw(t, "usual") // whose layout the decoder learns
+		for range 20 {
+			lines = append(lines, usual, usual, usual, mutated(t, samples, `0123456789-.: ,"e`))
+			lines = append(lines, strings.Split(mutated(t, []string{usual}, "0123456789-.: ,\"e}\n\\"), "\n")...)
 		}
 		format := JSON{NullIfBad: rapid.Bool().Draw(t, "lenient"), FailOnMissingField: rapid.Bool().Draw(t, "strict")}
 		checkLines(t, format, lines, func(line string) (Format, string) { return format, " " + line })
