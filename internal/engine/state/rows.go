@@ -113,15 +113,20 @@ func makeRows(b *Backend, key *Type) (*Rows, error) {
 }
 
 // InlineKeys keeps string keys of up to n bytes within their rows, which saves an allocation per key and a cache miss
-// per lookup. Call it before the first SetKey.
-func (r *Rows) InlineKeys(n int) {
+// per lookup. If no key is expected to be longer, the garbage collector need not scan the rows either. Call it before
+// the first SetKey.
+func (r *Rows) InlineKeys(n int, noneLonger bool) {
 	t := &r.table
 	if n == 0 || r.disk != nil || !t.key.layout.IsString() {
 		return
 	}
 	t.inline = (n + 7) &^ 7 // the entry is padded anyway
 	room := reflect.ArrayOf(t.inline, reflect.TypeFor[byte]())
-	entry, offsets := structOf(t.key.layout.Type(), reflect.TypeFor[rowState](), room)
+	header := t.key.layout.Type()
+	if t.hidesKeys = noneLonger; noneLonger {
+		header = hiddenString
+	}
+	entry, offsets := structOf(header, reflect.TypeFor[rowState](), room)
 	t.groups, t.inlineOffset = newGroups(len(t.groups), entry), offsets[2]
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 	"reflect"
+	"strings"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
@@ -20,6 +21,9 @@ type table struct {
 	// inline is the room in an entry for the bytes of a string key, and inlineOffset where it begins.
 	inline       int
 	inlineOffset uintptr
+	// hidesKeys says that the garbage collector does not see the keys. Any that do not fit stay in longKeys for good.
+	hidesKeys bool
+	longKeys  []string
 }
 
 func newTable(owned core.KeyGroupRange, maxParallelism int, key *Type, value reflect.Type) (table, error) {
@@ -74,6 +78,9 @@ func (t *table) insert(g int, k rawmem.Pointer, hash uint64) (number uint32, ent
 	case t.inline > 0 && len(*(*string)(k)) <= t.inline:
 		room := rawmem.View(rawmem.Add(entry, t.inlineOffset), t.inline)
 		*(*string)(entry) = rawmem.String(room[:copy(room, *(*string)(k))])
+	case t.hidesKeys:
+		t.longKeys = append(t.longKeys, strings.Clone(*(*string)(k)))
+		*(*string)(entry) = t.longKeys[len(t.longKeys)-1]
 	default:
 		t.key.store(entry, k)
 	}

@@ -9,15 +9,12 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
 	"github.com/flink-go/flink-go/internal/sql/vector"
-	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
 // appendJoin is the inner join of inputs without updates, also within windows. Its condition is a filter downstream.
 type appendJoin struct {
 	pairing
 	stored [2]*backend.List // of packed rows
-	// slabs hold the bytes of the rows, because an object per row would keep the garbage collector busy.
-	slabs [2]rawmem.Slab
 
 	// With a time to live: the processing times of the last rows in stored, and of those that were kept alive since.
 	arrivals [2]*backend.List
@@ -37,9 +34,13 @@ func AppendJoin(n *logical.Node, op logical.Join) Keyed {
 func newAppendJoin(k *keyed) *appendJoin {
 	j := &appendJoin{pairing: newPairing(k)}
 	for i, name := range sideNames {
-		list, err := backend.NewList(&k.rows.Scope, name, reflect.TypeFor[string]())
-		j.stored[i], k.err = list, errors.Join(k.err, err)
-		j.slabs[i].Lasting = true
+		var err error
+		if k.spec.Expires() { // in a shared block, one key that stays would hold the rows of all others in memory
+			j.stored[i], err = backend.NewList(&k.rows.Scope, name, reflect.TypeFor[string]())
+		} else {
+			j.stored[i], err = backend.NewStringList(&k.rows.Scope, name)
+		}
+		k.err = errors.Join(k.err, err)
 	}
 	for i := 0; i < len(sideNames) && k.spec.Expires(); i++ {
 		row, time := reflect.TypeFor[string](), reflect.TypeFor[int64]()
@@ -69,13 +70,10 @@ func (j *appendJoin) row(input int, r *keyedRow) {
 	}
 	j.kind, j.input, j.current = vector.Insert, input, r.payload()
 	j.stored[1-input].Each(j.withPartner)
-	if j.ttl != nil { // one key that stays would hold the rows of all others in memory
-		j.stored[input].Append(&j.current)
+	j.stored[input].Append(&j.current)
+	if j.ttl != nil {
 		j.arrivals[input].Append(&j.ttl.now)
-		return
 	}
-	j.current = j.slabs[input].Clone(j.current)
-	j.stored[input].Adopt(&j.current)
 }
 
 func (j *appendJoin) timer(int64) { j.expire() }

@@ -65,20 +65,19 @@ func dropFirst(all []entry, n int) []entry {
 // sorter computes the sort keys of packed rows.
 type sorter struct {
 	order  []logical.SortKey
-	fields []string
+	fields []string // scratch space of the operator
 	key    []byte
 }
 
 // keyOf returns the sort key of a row, which is valid until the next call, and the value of its first column.
 func (s *sorter) keyOf(row string) (key []byte, first vector.Value) {
-	s.fields, s.key = s.fields[:0], s.key[:0]
+	s.key = s.key[:0]
+	field, column := row, 0
 	for i, k := range s.order {
-		for len(s.fields) <= k.Column {
-			var field string
-			field, row = vector.Cut(row)
-			s.fields = append(s.fields, field)
+		if k.Column < column {
+			field, column = row, 0
 		}
-		field := s.fields[k.Column]
+		field, column = vector.Skip(field, k.Column-column), k.Column
 		v, _ := vector.Unpack(field)
 		s.key = vector.AppendSortKey(s.key, vector.Class(field[0]-1), v, k.Descending, k.NullsLast)
 		if i == 0 {

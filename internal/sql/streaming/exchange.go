@@ -59,22 +59,20 @@ func split(fields []string, packed string) []string {
 
 // valueAt returns one of some packed values.
 func valueAt(packed string, column int) vector.Value {
-	for range column {
-		_, packed = vector.Cut(packed)
-	}
-	v, _ := vector.Unpack(packed)
+	v, _ := vector.Unpack(vector.Skip(packed, column))
 	return v
 }
 
-// keySize estimates the length of a packed key.
-func keySize(in *logical.Node, keys []int) (size int) {
+// keySize estimates the length of a packed key, and reports whether none is longer.
+func keySize(in *logical.Node, keys []int) (size int, noneLonger bool) {
 	const shortString = 16
+	noneLonger = true
 	for _, c := range keys {
 		class := vector.ClassOf(in.Columns[c].Type)
 		size += len(vector.Pack(nil, class, vector.Value{}))
 		if class >= vector.Strings {
-			size += shortString
+			size, noneLonger = size+shortString, false
 		}
 	}
-	return size
+	return size, noneLonger
 }

@@ -53,6 +53,7 @@ type keyed struct {
 
 	out       *vector.Batch
 	coalesced int // rows since the last flush
+	flushAt   int // so many of them
 	late      *drops.Reporter
 	unmatched *drops.Reporter
 }
@@ -187,7 +188,7 @@ func (k *keyed) receive(input int, r *keyedRow) {
 	if k.spec.EachChange {
 		k.emitCoalesced()
 	}
-	if k.coalesced++; k.coalesced >= maxCoalescedRows {
+	if k.coalesced++; k.coalesced >= k.flushAt {
 		k.flush()
 	}
 }

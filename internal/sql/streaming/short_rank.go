@@ -3,6 +3,7 @@ package streaming
 import (
 	"encoding/binary"
 	"slices"
+	"strings"
 
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
@@ -13,9 +14,13 @@ import (
 // MaxShortRank is the highest N of a Top-N for which all rows of a key are written again when one changes.
 const MaxShortRank = 16
 
+// maxPendingRows is few enough that the rows are still in the processor's cache when they are stored and emitted.
+const maxPendingRows = 1 << 12
+
 // ShortRank returns the operator of an updating Top-N or deduplication of few rows, none of which is retracted.
 func ShortRank(n *logical.Node, op logical.Rank) Keyed {
 	return newKeyed(n, [2][]int{op.Keys}, RankState(n, op), func(k *keyed) *shortRank {
+		k.flushAt = maxPendingRows
 		return &shortRank{rank: statelessRank(k), best: newValue[bestRows](k, "best rows")}
 	})
 }
@@ -42,7 +47,6 @@ type shortRank struct {
 	best     valueState[bestRows]
 	pending  []pendingKey
 	sortKeys []byte // of the candidates from the input
-	buf      []byte
 }
 
 func cutEntry(packed string) (e entry, rest string) {
@@ -61,15 +65,24 @@ func (b *bestRows) entries(dst []entry) []entry {
 	return dst
 }
 
-// set stores rows that are in their order. It returns buf, which is scratch space.
-func (b *bestRows) set(rows []candidate, buf []byte) []byte {
-	buf = buf[:0]
-	for _, c := range slices.Backward(rows) {
-		buf = binary.AppendUvarint(buf, uint64(len(c.sortKey)+len(c.row)))
-		buf = append(append(binary.AppendUvarint(buf, uint64(len(c.sortKey))), c.sortKey...), c.row...)
+// set stores rows that are in their order.
+func (b *bestRows) set(rows []candidate) {
+	var room [2 * binary.MaxVarintLen32]byte
+	lengths := func(c candidate) []byte {
+		return binary.AppendUvarint(binary.AppendUvarint(room[:0], uint64(len(c.sortKey)+len(c.row))), uint64(len(c.sortKey)))
 	}
-	*b = bestRows{Packed: string(buf), Len: int32(len(rows))}
-	return buf
+	size := 0
+	for _, c := range rows {
+		size += len(lengths(c)) + len(c.sortKey) + len(c.row)
+	}
+	var packed strings.Builder
+	packed.Grow(size)
+	for _, c := range slices.Backward(rows) {
+		packed.Write(lengths(c))
+		packed.WriteString(c.sortKey)
+		packed.WriteString(c.row)
+	}
+	*b = bestRows{Packed: packed.String(), Len: int32(len(rows))}
 }
 
 // precedes reports whether a new row comes before one that has arrived earlier.
@@ -120,7 +133,7 @@ func (r *shortRank) emitChanges() {
 		r.setKey(p.key)
 		s, _ := r.best.ref()
 		r.before = s.entries(r.before)
-		r.buf = s.set(p.rows, r.buf)
+		s.set(p.rows)
 		r.now = s.entries(r.now)
 		skipped := int(r.op.First - 1)
 		r.emitChange(r.before[min(skipped, len(r.before)):], r.now[min(skipped, len(r.now)):])
@@ -136,8 +149,7 @@ func (r *shortRank) migrate(m *identity.Migration) {
 	r.best.each(r.keyed, func(s *bestRows) {
 		all := s.entries(nil)
 		r.migrateSorted(m, all, nil)
-		rows := mapped(all, func(e entry) candidate { return candidate{e.sortKey(), e.row()} })
-		r.buf = s.set(rows, r.buf)
+		s.set(mapped(all, func(e entry) candidate { return candidate{e.sortKey(), e.row()} }))
 	})
 }
 

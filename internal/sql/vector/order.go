@@ -58,7 +58,10 @@ func AppendSortKey(dst []byte, c Class, x Value, descending, nullsLast bool) []b
 	const sign = 1 << 63
 	switch c {
 	case Ints:
-		dst = binary.BigEndian.AppendUint64(dst, uint64(x.Int)^sign)
+		if descending {
+			x.Int = ^x.Int
+		}
+		return binary.BigEndian.AppendUint64(dst, uint64(x.Int)^sign)
 	case Wide:
 		dst = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, uint64(x.High)^sign), uint64(x.Int))
 	case Floats:

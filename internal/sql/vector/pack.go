@@ -112,12 +112,33 @@ func Unpack(src string) (x Value, rest string) {
 	}
 }
 
+// Skip returns what follows n packed values.
+func Skip(src string, n int) string {
+	for ; n > 0; n-- {
+		switch Class(src[0] - 1) {
+		case Ints, Floats:
+			src = src[PackedIntSize:]
+		case Wide:
+			src = src[PackedIntSize+8:]
+		case Strings, Nested:
+			if length := int(src[1]); length < 0x80 {
+				src = src[2+length:]
+			} else {
+				_, src = unpackString(src)
+			}
+		default:
+			src = src[1:]
+		}
+	}
+	return src
+}
+
 // Cut returns the first of some packed values without unpacking it, and the others.
 func Cut(src string) (first, rest string) {
 	if Class(src[0]-1) == Ints {
 		return src[:PackedIntSize], src[PackedIntSize:]
 	}
-	_, rest = Unpack(src)
+	rest = Skip(src, 1)
 	return src[:len(src)-len(rest)], rest
 }
 
@@ -148,6 +169,10 @@ func UnpackInto(columns []Vector, src string) (rest string) {
 		case len(v.Nulls) == 0 && Class(src[0]-1) == Strings && src[1] < 0x80:
 			end := 2 + int(src[1])
 			v.Strs = append(v.Strs, src[2:end])
+			src = src[end:]
+		case len(v.Nulls) == 0 && Class(src[0]-1) == Strings && src[2] < 0x80:
+			end := 3 + int(src[1]&0x7f) + int(src[2])<<7
+			v.Strs = append(v.Strs, src[3:end])
 			src = src[end:]
 		default:
 			src = v.Unpack(src)

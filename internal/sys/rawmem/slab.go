@@ -3,15 +3,11 @@ package rawmem
 import "strings"
 
 // The sizes of the blocks of a Slab, in bytes.
-const minBlock, maxBlock, maxLastingBlock = 256, 32 << 10, 1 << 20
+const minBlock, maxBlock = 256, 32 << 10
 
 // Slab copies short strings into shared blocks, which saves an allocation for each. A block is freed with the last of
 // its strings, so they should have similar lifetimes. The zero value is ready for use.
-type Slab struct {
-	// Lasting is for strings that stay: the garbage collector marks few large blocks faster.
-	Lasting bool
-	block   []byte
-}
+type Slab struct{ block []byte }
 
 // Clone returns a copy of s.
 func (b *Slab) Clone(s string) string {
@@ -19,11 +15,7 @@ func (b *Slab) Clone(s string) string {
 		if len(s) > maxBlock/8 {
 			return strings.Clone(s)
 		}
-		limit := maxBlock
-		if b.Lasting {
-			limit = maxLastingBlock
-		}
-		b.block = make([]byte, 0, max(min(2*cap(b.block), limit), minBlock, len(s)))
+		b.block = make([]byte, 0, max(min(2*cap(b.block), maxBlock), minBlock, len(s)))
 	}
 	start := len(b.block)
 	b.block = append(b.block, s...)
