@@ -118,9 +118,13 @@ func (c *Call) Add(a *Accumulator, row []string, weight int64) {
 
 // addValue applies the packed arguments of a row that counts.
 func (c *Call) addValue(a *Accumulator, packed string, weight int64) {
-	if c.Distinct && !c.changesDistinct(a.more(), packed, weight) {
-		return
+	if !c.Distinct || c.changesDistinct(a.more(), packed, weight) {
+		c.apply(a, packed, weight)
 	}
+}
+
+// apply is addValue without regard to DISTINCT.
+func (c *Call) apply(a *Accumulator, packed string, weight int64) {
 	add := c.function.add
 	if c.Retractable {
 		add = c.function.revise

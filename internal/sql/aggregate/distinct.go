@@ -2,6 +2,8 @@ package aggregate
 
 import (
 	"hash/maphash"
+	"slices"
+	"strings"
 
 	"github.com/flink-go/flink-go/internal/sql/vector"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
@@ -12,21 +14,20 @@ var distinctClasses = []vector.Class{vector.Ints, vector.Strings}
 
 // distinctValues collects the arguments of a call with DISTINCT by group, without most of their repetitions.
 type distinctValues struct {
-	values  vector.Vector
-	latest  []int32 // by group: the index of its latest value, plus one
-	earlier []int32 // by value: the one before it in its group, plus one
-	strings rawmem.Slab
+	packed  []byte  // the values in the order of arrival
+	groups  []int32 // by value
+	byGroup []byte  // the same values, once they are sorted
+	ends    []int   // by group: in byGroup
 	recent  [1 << recentBits]recentValue
 	// stamped is the number of groups before the last reset, so that recent need not be cleared.
 	stamped uint32
-	buf     []byte
 }
 
 // recentValue is an entry of the cache that finds the repetitions.
 type recentValue struct {
 	hash  uint64 // for the class Ints, the value itself
 	stamp uint32 // of its group
-	index int32  // in values
+	start uint32 // of a string in packed
 }
 
 const recentBits = 11
@@ -34,45 +35,86 @@ const recentBits = 11
 var stringSeed = maphash.MakeSeed()
 
 func (d *distinctValues) reset() {
-	if d.stamped += uint32(len(d.latest)); d.stamped > 1<<31 {
+	if d.stamped += uint32(len(d.ends)); d.stamped > 1<<31 {
 		clear(d.recent[:])
 		d.stamped = 0
 	}
-	clear(d.values.Strs)
-	d.values.Reset()
-	d.latest, d.earlier = d.latest[:0], d.earlier[:0]
+	const maxKept = 2 << 20
+	if len(d.packed) > maxKept {
+		d.packed, d.byGroup = nil, nil
+	}
+	d.packed, d.groups, d.ends, d.byGroup = d.packed[:0], d.groups[:0], d.ends[:0], d.byGroup[:0]
 }
 
 // add adds the values of some rows to their groups. There are n groups now.
 func (d *distinctValues) add(v *vector.Vector, rows, groups []int32, n int) {
-	d.latest = append(d.latest, make([]int32, n-len(d.latest))...)
+	d.ends = append(d.ends, make([]int, n-len(d.ends))...)
+	if v.Class == vector.Ints {
+		d.addInts(v.Ints, rows, groups)
+		return
+	}
 	for _, row := range rows {
-		entry := recentValue{stamp: d.stamped + uint32(groups[row]) + 1, index: int32(len(d.earlier))}
-		if v.Class == vector.Ints {
-			entry.hash = uint64(v.Ints[row])
-		} else {
-			entry.hash = maphash.String(stringSeed, v.Strs[row])
-		}
-		r := &d.recent[(entry.hash+uint64(entry.stamp)<<20)*goldenRatio>>(64-recentBits)]
-		if r.hash == entry.hash && r.stamp == entry.stamp &&
-			(v.Class == vector.Ints || d.values.Strs[r.index] == v.Strs[row]) {
+		start := len(d.packed)
+		d.packed = v.Pack(d.packed, int(row))
+		value := rawmem.String(d.packed[start:])
+		entry := recentValue{maphash.String(stringSeed, value), d.stamped + uint32(groups[row]) + 1, uint32(start)}
+		r := d.slot(entry)
+		if r.hash == entry.hash && r.stamp == entry.stamp && start == int(entry.start) &&
+			strings.HasPrefix(rawmem.String(d.packed[r.start:start]), value) {
+			d.packed = d.packed[:start]
 			continue
 		}
-		*r = entry
-		if v.Class == vector.Ints {
-			d.values.AppendInt(v.Ints[row])
-		} else {
-			d.values.AppendString(d.strings.Clone(v.Strs[row])) // else it would hold its input buffer in memory
-		}
-		latest := &d.latest[groups[row]]
-		d.earlier, *latest = append(d.earlier, *latest), entry.index+1
+		*r, d.groups = entry, append(d.groups, groups[row])
 	}
 }
 
-func (d *distinctValues) appendPartial(dst []byte, group int) []byte {
-	d.buf = d.buf[:0]
-	for next := d.latest[group]; next > 0; next = d.earlier[next-1] {
-		d.buf = d.values.Pack(d.buf, int(next-1))
+// addInts has no branch on whether a value is new, which could not be predicted.
+func (d *distinctValues) addInts(values []int64, rows, groups []int32) {
+	n := len(d.groups)
+	packed := slices.Grow(d.packed, len(rows)*vector.PackedIntSize)
+	owners := slices.Grow(d.groups, len(rows))[:n+len(rows)]
+	for _, row := range rows {
+		entry := recentValue{hash: uint64(values[row]), stamp: d.stamped + uint32(groups[row]) + 1}
+		vector.PackInt(packed[:n*vector.PackedIntSize], values[row])
+		r := d.slot(entry)
+		differs := (r.hash ^ entry.hash) | uint64(r.stamp^entry.stamp)
+		*r, owners[n] = entry, groups[row]
+		n += int((differs | -differs) >> 63)
 	}
-	return vector.Pack(dst, vector.Nested, vector.Value{Str: rawmem.String(d.buf)})
+	d.packed, d.groups = packed[:n*vector.PackedIntSize], owners[:n]
+}
+
+func (d *distinctValues) slot(entry recentValue) *recentValue {
+	return &d.recent[(entry.hash+uint64(entry.stamp)<<20)*goldenRatio>>(64-recentBits)]
+}
+
+// sortByGroup fills byGroup and ends. Its cache misses overlap, unlike those of following a list for each group.
+func (d *distinctValues) sortByGroup() {
+	var value string
+	rest := rawmem.String(d.packed)
+	for _, group := range d.groups {
+		value, rest = vector.Cut(rest)
+		d.ends[group] += len(value)
+	}
+	start := 0
+	for group, size := range d.ends {
+		d.ends[group], start = start, start+size
+	}
+	sorted, rest := resized(&d.byGroup, start), rawmem.String(d.packed)
+	for _, group := range d.groups {
+		value, rest = vector.Cut(rest)
+		d.ends[group] += copy(sorted[d.ends[group]:], value)
+	}
+}
+
+// appendPartial ends the adding, until the next reset.
+func (d *distinctValues) appendPartial(dst []byte, group int) []byte {
+	if len(d.byGroup) < len(d.packed) {
+		d.sortByGroup()
+	}
+	start := 0
+	if group > 0 {
+		start = d.ends[group-1]
+	}
+	return vector.Pack(dst, vector.Nested, vector.Value{Str: rawmem.String(d.byGroup[start:d.ends[group]])})
 }

@@ -1,6 +1,11 @@
 package aggregate
 
-import "math/bits"
+import (
+	"math/bits"
+	"runtime"
+
+	"github.com/flink-go/flink-go/internal/sql/vector"
+)
 
 // goldenRatio spreads a number over the upper bits of its product. Checkpoints store the slots that it selects.
 const goldenRatio = 0x9e3779b97f4a7c15
@@ -37,12 +42,27 @@ func (s *IntSet) add(x int64) (isNew bool) {
 
 // slot returns the slot that has x, or the empty one where it belongs.
 func (s *IntSet) slot(x int64) *int64 {
-	mask, h := uint64(len(s.Slots)-1), uint64(x)*goldenRatio
-	i := (h ^ h>>32) * goldenRatio >> bits.LeadingZeros64(mask)
+	i := s.home(x)
 	for s.Slots[i] != 0 && s.Slots[i] != x {
-		i = (i + 1) & mask
+		i = (i + 1) & uint64(len(s.Slots)-1)
 	}
 	return &s.Slots[i]
+}
+
+// home returns the first slot to look at.
+func (s *IntSet) home(x int64) uint64 {
+	h := uint64(x) * goldenRatio
+	return (h ^ h>>32) * goldenRatio >> bits.LeadingZeros64(uint64(len(s.Slots)-1))
+}
+
+// prefetch brings the slots of some packed numbers into the processor's cache.
+func (s *IntSet) prefetch(packed string) {
+	var x, sum int64
+	for packed != "" && len(s.Slots) > 0 {
+		x, packed = vector.UnpackInt(packed)
+		sum += s.Slots[s.home(x)]
+	}
+	runtime.KeepAlive(sum) // else the compiler would remove the loads
 }
 
 func (s *IntSet) each(f func(int64)) {

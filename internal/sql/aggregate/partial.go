@@ -76,7 +76,7 @@ type Partials struct {
 // NewPartials returns the partial results of no groups.
 func NewPartials(c *Call) *Partials {
 	if c.Distinct {
-		return &Partials{call: c, distinct: &distinctValues{values: vector.New(c.ArgTypes[0])}}
+		return &Partials{call: c, distinct: new(distinctValues)}
 	}
 	return &Partials{call: c, column: c.function.merging.newColumn(c)}
 }
@@ -156,6 +156,36 @@ func (c *Call) AddPartial(a *Accumulator, packed string) (rest string) {
 		return rest
 	}
 	return c.function.merging.addPartial(c, a, n, rest)
+}
+
+// AddPartials is AddPartial for each of some calls. It looks at the slots of all distinct numbers before it adds any,
+// so that their cache misses overlap.
+func AddPartials(calls []Call, all []Accumulator, packed string) {
+	type numbers struct {
+		call   int
+		packed string
+	}
+	waiting := make([]numbers, 0, 8)
+	for i := range calls {
+		if calls[i].Distinct {
+			if values, rest := vector.Unpack(packed); values.Str != "" && vector.Class(values.Str[0]-1) == vector.Ints {
+				waiting, packed = append(waiting, numbers{i, values.Str}), rest
+				continue
+			}
+		}
+		packed = calls[i].AddPartial(&all[i], packed)
+	}
+	for _, w := range waiting {
+		all[w.call].more().SeenInts.prefetch(w.packed)
+	}
+	for _, w := range waiting {
+		a := &all[w.call]
+		for rest := w.packed; rest != ""; rest = rest[vector.PackedIntSize:] {
+			if x, _ := vector.UnpackInt(rest); a.More.SeenInts.add(x) {
+				calls[w.call].apply(a, rest[:vector.PackedIntSize], 1)
+			}
+		}
+	}
 }
 
 // Merge adds to an accumulator the rows of another. The call is Combinable, or its function has a merger.

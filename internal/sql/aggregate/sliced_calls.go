@@ -88,13 +88,6 @@ func (s *slicedCalls) Add(all *Slices, slice *Slice, row []string) {
 	}
 }
 
-// AddPartials adds what the Partials of all calls have written.
-func (s *slicedCalls) AddPartials(slice *Slice, packed string) {
-	for i := range s.calls {
-		packed = s.calls[i].AddPartial(&slice.Accumulators[i], packed)
-	}
-}
-
 func (s *slicedCalls) arrivals(slice *Slice) [][]int64 {
 	if slice.Arrivals == nil {
 		slice.Arrivals = make([][]int64, len(s.calls))

@@ -118,9 +118,7 @@ func (a *aggregation) row(_ int, r *keyedRow) {
 	}
 	g.Rows += weight
 	if a.partial {
-		for i := range a.op.Calls {
-			rest = a.op.Calls[i].AddPartial(&g.Accumulators[i], rest)
-		}
+		aggregate.AddPartials(a.op.Calls, g.Accumulators, rest)
 		return
 	}
 	fields := a.cutFields(rest)

@@ -38,6 +38,7 @@ func AggregateSlices(n *logical.Node, op logical.Aggregate, s Slicing) Keyed {
 type sliceAggregation struct {
 	*aggregation
 	windows Windows
+	calls   []aggregate.Call // for the accumulators of a slice, as op.Calls are for those of a window
 	slicer  *aggregate.Slicer
 	slices  valueState[aggregate.Slices]
 
@@ -48,7 +49,7 @@ type sliceAggregation struct {
 func newSliceAggregation(groups *aggregation, w Windows) *sliceAggregation {
 	a := &sliceAggregation{aggregation: groups, windows: w, slices: newValue[aggregate.Slices](groups.keyed, slicesState)}
 	a.slicer = aggregate.NewSlicer(a.op.Calls, w.Window.Step, newStore[aggregate.Slice](a.keyed, moreSlicesState))
-	a.op.Calls = a.slicer.Results()
+	a.calls, a.op.Calls = a.op.Calls, a.slicer.Results()
 	return a
 }
 
@@ -80,7 +81,7 @@ func (a *sliceAggregation) row(_ int, r *keyedRow) {
 	next := all.Next
 	a.slicer.Change(all, first, last, func(s *aggregate.Slice) {
 		if a.partial {
-			a.slicer.AddPartials(s, rest)
+			aggregate.AddPartials(a.calls, s.Accumulators, rest)
 		} else {
 			a.slicer.Add(all, s, a.cutFields(rest))
 		}
