@@ -149,6 +149,9 @@ func compileCast(e *Expr, rt *Runtime) Evaluator {
 // castKernel has loops for the casts that arithmetic and comparisons insert.
 func castKernel(c *call) kernel {
 	from, to := c.Args[0].Type, c.Type
+	if vector.ClassOf(from) == vector.Wide && to.Kind == types.Decimal && to.Scale == from.Scale && !c.nullOnError {
+		return c.changePrecision
+	}
 	if !isExact(from) || vector.ClassOf(from) != vector.Ints {
 		return nil
 	}
@@ -168,6 +171,19 @@ func castKernel(c *call) kernel {
 			for i, x := range in[0].Ints {
 				setDecimal(out, i, decimal.Mul64(x, factor))
 			}
+		}
+	}
+}
+
+// changePrecision casts long decimals, such as the results of arithmetic, to a type of the same scale.
+func (c *call) changePrecision(in []*vector.Vector, out *vector.Vector) {
+	for i, low := range in[0].Ints {
+		switch x := (decimal.Int128{Lo: low, Hi: in[0].High[i]}); {
+		case x.Fits(c.Type.Precision):
+			setDecimal(out, i, x)
+		case c.reach(i):
+			c.overflow()
+			setNull(out, i)
 		}
 	}
 }

@@ -142,8 +142,9 @@ func (c *call) byRow(f scalar) kernel {
 			varying = append(varying, i)
 		}
 	}
+	growth := 0
 	if c.out.Class >= vector.Strings {
-		f = withinRoom(f, max(functions[c.Name].growth, 1))
+		growth = max(functions[c.Name].growth, 1)
 	}
 	return func(in []*vector.Vector, out *vector.Vector) {
 		defer func() {
@@ -166,7 +167,11 @@ func (c *call) byRow(f scalar) kernel {
 				}
 			}
 			c.row = row
-			set(out, row, f(c, args))
+			if growth > 0 {
+				c.setWithinRoom(out, f, args, growth)
+			} else {
+				set(out, row, f(c, args))
+			}
 			if c.err != nil {
 				return
 			}

@@ -69,22 +69,26 @@ func (c *call) fits(size int) bool {
 // fitsPieces is fits for a function that keeps track of each piece of a value.
 func (c *call) fitsPieces(n int) bool { return c.fits(n * vector.PieceSize) }
 
-// withinRoom checks the sizes before and after a function that builds a string or a nested value.
-func withinRoom(f scalar, growth int) scalar {
-	return func(c *call, a []value) value {
-		size := 0
-		for i := range a {
-			size += len(a[i].Str)
-		}
-		if !c.fits(size * growth) {
-			return null
-		}
-		v := f(c, a)
-		if c.fits(len(v.Str)) && len(v.Str) >= largeSize && c.Type.Elem != nil {
-			c.fitsPieces(int(count(v.Str)))
-		}
-		c.room -= len(v.Str)
-		return v
+// setWithinRoom sets a row to the result of a function that builds a string or a nested value. It checks the sizes
+// before and after the call.
+func (c *call) setWithinRoom(out *vector.Vector, f scalar, args []value, growth int) {
+	size := 0
+	for i := range args {
+		size += len(args[i].Str)
+	}
+	if !c.fits(size * growth) {
+		setNull(out, c.row)
+		return
+	}
+	v := f(c, args)
+	if c.fits(len(v.Str)) && len(v.Str) >= largeSize && c.Type.Elem != nil {
+		c.fitsPieces(int(count(v.Str)))
+	}
+	c.room -= len(v.Str)
+	if v.Null {
+		setNull(out, c.row)
+	} else {
+		out.Strs[c.row] = v.Str // not with set, because each copy of a value stalls the processor
 	}
 }
 
