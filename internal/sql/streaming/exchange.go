@@ -2,6 +2,7 @@ package streaming
 
 import (
 	"reflect"
+	"runtime"
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/engine/operators"
@@ -19,6 +20,16 @@ type keyedRow struct {
 func (r *keyedRow) key() string { return r.Packed[:r.KeyLength] }
 
 func (r *keyedRow) payload() string { return r.Packed[r.KeyLength:] }
+
+// prefetch loads the start of a row, which another core has written, into the processor's cache.
+func (r *keyedRow) prefetch() {
+	const cacheLine, most = 64, 512
+	var sum int64
+	for i := min(len(r.Packed), most) - 1; i > -cacheLine && r.Packed != ""; i -= cacheLine {
+		sum += int64(r.Packed[max(i, 0)])
+	}
+	runtime.KeepAlive(sum) // else the compiler would remove the loads
+}
 
 var rowType = operators.TypeOf[keyedRow]()
 

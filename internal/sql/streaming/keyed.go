@@ -146,11 +146,16 @@ func (k *keyed) setKey(key string) {
 
 // Preview implements records.Previewer.
 func (k *keyed) Preview(batch operators.Batch) {
-	if k.prefetcher.BeginRows(k.rows) {
-		for i := range batch.Len() {
-			r, _ := batch.At(i)
-			k.prefetcher.AddString(r.(*keyedRow).key())
+	hasManyKeys := k.prefetcher.BeginRows(k.rows)
+	for i := range batch.Len() {
+		v, _ := batch.At(i)
+		r := v.(*keyedRow)
+		r.prefetch()
+		if hasManyKeys {
+			k.prefetcher.AddString(r.key())
 		}
+	}
+	if hasManyKeys {
 		k.prefetcher.Load()
 	}
 }

@@ -15,12 +15,12 @@ import (
 const MaxShortRank = 16
 
 // maxPendingRows is few enough that the rows are still in the processor's cache when they are stored and emitted.
-const maxPendingRows = 1 << 12
+const maxPendingRows = 1 << 10
 
 // ShortRank returns the operator of an updating Top-N or deduplication of few rows, none of which is retracted.
 func ShortRank(n *logical.Node, op logical.Rank) Keyed {
 	return newKeyed(n, [2][]int{op.Keys}, RankState(n, op), func(k *keyed) *shortRank {
-		k.flushAt = maxPendingRows
+		k.flushAt = maxPendingRows * int(min(op.Last, 4)) // a longer list costs more to store again
 		return &shortRank{rank: statelessRank(k), best: newValue[bestRows](k, "best rows")}
 	})
 }
