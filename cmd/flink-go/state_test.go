@@ -129,6 +129,14 @@ func TestStateOfSQLShowsLongLists(t *testing.T) {
 	}
 }
 
+func TestStateOfSQLShowsSlices(t *testing.T) {
+	all := sqlStateLines(t, "../../test/sql/testdata/state2/slices")
+	want := `"state":"slices".*{"cust":\d}.*"runs":\[\[{"last window_end":"1970-01-01 00:00:\d+\.000","SUM`
+	if !regexp.MustCompile(want).MatchString(all) {
+		t.Errorf("no line matches %s in\n%.2000s", want, all)
+	}
+}
+
 func TestStateOfSQLByColumn(t *testing.T) {
 	const path = "../../test/sql/testdata/state1/operators"
 	all := sqlStateLines(t, path)

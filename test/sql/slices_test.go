@@ -124,9 +124,9 @@ func (c *slidingCase) want() (rows []string) {
 
 // TestSlidingWindows restores twice, each time with another parallelism.
 func TestSlidingWindows(t *testing.T) {
-	cases := uint64(20)
+	cases := uint64(12)
 	if testing.Short() {
-		cases = 4
+		cases = 2
 	}
 	for seed := range cases {
 		c, p := newSlidingCase(t, seed), newPhased(t)

@@ -132,7 +132,7 @@ func splitDistinct(n *Node) *Node {
 	splits := func(c aggregate.Call) bool { return c.SplitsDistinct() }
 	const maxSplit = 256 // the copies have as many columns as there are copies
 	distinct, _ := partition(op.Calls, splits)
-	if !ok || len(distinct) == 0 || len(distinct) > maxSplit {
+	if !ok || len(distinct) == 0 || len(distinct) > maxSplit || hasTooManyWindows(n.Inputs[0]) {
 		return n
 	}
 	in, keys := n.Inputs[0], len(op.Keys)

@@ -79,6 +79,20 @@ func (op Window) derive(n *Node, d deriver) error {
 	return nil
 }
 
+// hasTooManyWindows reports whether the rows of a plan are repeated so often that an aggregation must read slices in
+// their place. The limit is that of release 98e56cd, whose plans must stay as they are.
+func hasTooManyWindows(n *Node) bool {
+	const most = 10000
+	switch op := n.Op.(type) {
+	case Window:
+		return op.Size/op.Step > most
+	case Project, Filter:
+		return hasTooManyWindows(n.Inputs[0])
+	default:
+		return false
+	}
+}
+
 // Closing says when the result of a key is final. Its zero value is never: the result is updated.
 type Closing struct {
 	AtEnd  bool  // of the input
