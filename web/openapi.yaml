@@ -460,25 +460,23 @@ paths:
   /catalog:
     get:
       operationId: listCatalog
-      summary: The materialized tables, with their columns, the topics that they read, and the status of their jobs.
+      summary: The tables, views and materialized tables, with their columns, inputs and status.
       responses:
         "200": {description: All tables., content: {application/json: {schema: {type: object}}}}
         default: {$ref: "#/components/responses/Error"}
     post:
-      operationId: createMaterializedTable
-      summary: Store a materialized table as flink-go sql has planned it, and submit its job.
+      operationId: changeCatalog
+      summary: Store changes as flink-go sql has planned them. The jobs of materialized tables follow afterwards.
       requestBody: {required: true, content: {application/json: {schema: {type: object}}}}
       responses:
         "200": {$ref: "#/components/responses/Done"}
         default: {$ref: "#/components/responses/Error"}
-  /catalog/{table}:
-    parameters:
-    - {name: table, in: path, required: true, schema: {type: string, minLength: 1}}
-    delete:
-      operationId: dropMaterializedTable
-      summary: Cancel the job of a materialized table and remove it; 409 while another one reads it.
+  /catalog/stored:
+    get:
+      operationId: storedCatalog
+      summary: The catalog as flink-go sql needs it for planning.
       responses:
-        "200": {$ref: "#/components/responses/Done"}
+        "200": {description: An opaque object., content: {application/json: {schema: {type: object}}}}
         default: {$ref: "#/components/responses/Error"}
   /registry:
     get:

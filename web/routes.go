@@ -121,8 +121,8 @@ func (s *Server) routes() []route {
 		{get, "/jobmanager/thread-dump", s.jobManagerThreadDump, Admin},
 
 		{get, "/catalog", s.listCatalog, Viewer},
-		{post, "/catalog", s.createMaterialized, Submitter},
-		{remove, "/catalog/:table", s.dropMaterialized, Submitter},
+		{post, "/catalog", s.changeCatalog, Submitter},
+		{get, "/catalog/stored", s.storedCatalog, Submitter},
 		{get, "/topics", s.topics, Viewer},
 		{get, "/topics/:topic", s.topic, Viewer},
 		{remove, "/topics/:topic/subscribers/:subscriber", s.forgetSubscriber, Submitter},

@@ -68,6 +68,8 @@ type Config struct {
 	Check func(*graph.JobGraph) error
 	// ReadCheckpoint reads the metadata at a URL, for the state report of a SQL upgrade; nil: there is no report.
 	ReadCheckpoint func(ctx context.Context, url string) (*pb.CheckpointMetadata, error)
+	// LatestCheckpoint returns the URL of the newest one in a job's directory, or "". It must be set with Registry.
+	LatestCheckpoint func(ctx context.Context, directory string) (string, error)
 	// ArchivedLog returns the last lines of an ended job whose TaskManagers are gone; may be nil.
 	ArchivedLog func(ctx context.Context, job core.JobID) ([]rest.LogLine, error)
 	// ProbeStorage returns an error if the storage of a directory is down. If nil, diagnoses skip that check.
@@ -116,7 +118,7 @@ type Server struct {
 	sql        *sqlService
 
 	profiles *profiles
-	watching sync.WaitGroup // the goroutines of the monitor and the autoscaler
+	watching sync.WaitGroup // the goroutines of the monitor, the autoscaler and materialized tables
 	uploads  chan struct{}  // semaphore for concurrent uploads
 	handler  http.Handler
 	started  time.Time
@@ -226,6 +228,9 @@ func (s *Server) Serve(l net.Listener) error {
 		s.watching.Go(func() { s.monitor.Run(s.ctx) })
 		if s.autoscaler != nil {
 			s.watching.Go(func() { s.autoscaler.Run(s.ctx) })
+		}
+		if s.cfg.Registry != nil {
+			s.watching.Go(func() { s.maintainTables(s.ctx) })
 		}
 	}
 	s.mu.Unlock()

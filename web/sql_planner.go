@@ -24,6 +24,7 @@ import (
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/leader/planner"
 	"github.com/flink-go/flink-go/internal/leader/sqlgateway"
+	"github.com/flink-go/flink-go/internal/leader/tablejobs"
 	"github.com/flink-go/flink-go/internal/sys/fileaccess"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
@@ -36,8 +37,7 @@ type sqlService struct {
 	*Server
 	gateway *sqlgateway.Gateway
 	client  *rest.Client // calls this server in process
-
-	changing sync.Mutex // the catalog, with the jobs of its tables
+	catalog *tablejobs.Service
 
 	mu     sync.Mutex
 	binary *os.File // stays open, so that a job runs the binary that planned it even if the file is replaced
@@ -59,6 +59,10 @@ func newSQLService(s *Server, routes http.Handler) (*sqlService, error) {
 		Ask: sql.answer, Submit: sql.submitJob, Client: client, Log: s.log, Settings: settings,
 		MaxSessions: conf.SQLGatewaySessionMaxNum.Get(c), IdleTimeout: conf.SQLGatewaySessionIdleTimeout.Get(c),
 		HeartbeatInterval: conf.ClientHeartbeatInterval.Get(c), HeartbeatTimeout: conf.ClientHeartbeatTimeout.Get(c),
+	})
+	sql.catalog = tablejobs.New(tablejobs.Config{
+		Registry: s.cfg.Registry, Dispatcher: s.cfg.Dispatcher, Client: client, Conf: c, Log: s.log, Plan: sql.jobGraph,
+		LatestCheckpoint: s.cfg.LatestCheckpoint,
 	})
 	return sql, nil
 }
@@ -129,6 +133,10 @@ func (s *sqlService) withTopics(ctx context.Context, script sqljob.Script) map[s
 }
 
 func (s *sqlService) answer(ctx context.Context, q sqljob.Question) (*sqljob.Answer, error) {
+	var err error
+	if q.Catalog, err = s.catalog.Read(ctx); err != nil {
+		return nil, err
+	}
 	q.Script.Facts = s.withTopics(ctx, q.Script)
 	question, err := json.Marshal(q)
 	if err != nil {

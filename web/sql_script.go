@@ -62,7 +62,7 @@ func (s *Server) planScript(ctx context.Context, q *query, old *graph.JobGraph) 
 		return nil, err
 	case a.Error != "":
 		return nil, invalid("%s", a.Error)
-	case a.Job == nil || a.Columns != nil:
+	case a.Job == nil || a.Columns != nil || a.Change != nil:
 		return nil, invalid("The script of a job needs one INSERT or statement set.")
 	}
 	for _, warning := range a.Warnings() {

@@ -29,9 +29,6 @@ func (s *Server) upgrade(ctx context.Context, q *query) (any, error) {
 		} else if g, err = s.receiveJob(ctx, q); err == nil {
 			g, err = s.inheritSecrets(ctx, g, old.Program.Settings)
 		}
-		if err == nil {
-			err = sqljob.KeepAccess(&g.Program, &old.Program)
-		}
 		if err != nil {
 			return err
 		}
@@ -69,6 +66,9 @@ func (s *Server) switchVersion(
 	j, err := s.rescalable(ctx, q)
 	if err != nil {
 		return nil, err
+	}
+	if spec, _ := sqljob.Of(&j.Graph.Program); spec.Script.Facts[sqljob.MaintainsFact] != "" {
+		return nil, status(http.StatusConflict, "Job %s follows the catalog: use ALTER MATERIALIZED TABLE.", id)
 	}
 	if err := complete(j.Graph, in); err != nil {
 		return nil, err

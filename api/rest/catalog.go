@@ -4,55 +4,57 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"net/url"
 
 	"github.com/flink-go/flink-go/core"
 )
 
 // Catalog is the answer to GET /catalog.
 type Catalog struct {
-	Tables []MaterializedTable `json:"tables"`
+	Tables []CatalogTable `json:"tables"`
 }
 
-// MaterializedTable is a definition with the status of its job.
-type MaterializedTable struct {
+// CatalogTable is a table, a view or a materialized table.
+type CatalogTable struct {
 	Name       string        `json:"name"`
+	Kind       string        `json:"kind"` // TABLE, VIEW or MATERIALIZED_TABLE
 	DDL        string        `json:"ddl"`
 	Columns    []TableColumn `json:"columns"`
 	PrimaryKey []string      `json:"primaryKey,omitempty"`
-	DependsOn  []string      `json:"dependsOn,omitempty"` // the topics that it reads
-	Topic      string        `json:"topic,omitempty"`     // "" if it is written to another connector
-	Digest     string        `json:"digest"`              // changes with the definition
-	Job        core.JobID    `json:"jid,omitzero"`
-	// Status is that of the job. Without a job it is CREATING until one was submitted, and UNKNOWN afterwards.
-	Status string `json:"status"`
+	Inputs     []string      `json:"inputs,omitempty"` // the names in the catalog that it uses directly
+	Connector  string        `json:"connector,omitempty"`
+	Project    string        `json:"project,omitempty"` // that owns it
+	Digest     string        `json:"digest"`            // changes with the definition
+
+	// Only a materialized table has the rest.
+	Topic string     `json:"topic,omitempty"` // "" if it is written to another connector
+	Job   core.JobID `json:"jid,omitzero"`
+	// Status is STARTING, RUNNING, RESTARTING, ALTERING, SUSPENDING, SUSPENDED, FINISHED, FAILED or DROPPING.
+	Status string `json:"status,omitempty"`
+	Reason string `json:"reason,omitempty"` // for the status, or why the latest edit was not applied
 }
 
-// TableColumn is a column of a MaterializedTable.
+// TableColumn is a column of a CatalogTable.
 type TableColumn struct {
 	Name string `json:"name"`
 	Type string `json:"type"` // as in DDL
 }
 
-// Catalog lists the materialized tables, each after those that it reads.
+// Catalog lists the tables, views and materialized tables of the cluster, each after its inputs.
 func (c *Client) Catalog(ctx context.Context) (Catalog, error) {
-	return get[Catalog](ctx, c, "list materialized tables", "", "/catalog", nil)
+	return get[Catalog](ctx, c, "list the catalog", "", "/catalog", nil)
 }
 
-// CreateMaterializedTable sends a definition as the SQL planner has made it, and returns when its job is submitted.
-// The content is opaque: to create a table from its SQL, use the SQL gateway.
-func (c *Client) CreateMaterializedTable(ctx context.Context, planned json.RawMessage) error {
+// StoredCatalog returns the catalog as the SQL planner needs it. The content is opaque.
+func (c *Client) StoredCatalog(ctx context.Context) (json.RawMessage, error) {
+	return get[json.RawMessage](ctx, c, "read the catalog", "", "/catalog/stored", nil)
+}
+
+// ChangeCatalog sends changes as the SQL planner has made them, and returns when they are stored. The content is
+// opaque: to change the catalog with SQL, use the SQL gateway.
+func (c *Client) ChangeCatalog(ctx context.Context, planned json.RawMessage) error {
 	_, err := call[struct{}](ctx, c, request{
-		op: "create materialized table", method: http.MethodPost, path: "/catalog", kind: "application/json",
+		op: "change the catalog", method: http.MethodPost, path: "/catalog", kind: "application/json",
 		body: jsonOf(planned),
-	})
-	return err
-}
-
-// DropMaterializedTable ends the job of a table, and removes its definition.
-func (c *Client) DropMaterializedTable(ctx context.Context, name string) error {
-	_, err := call[struct{}](ctx, c, request{
-		op: "drop materialized table", method: http.MethodDelete, path: "/catalog/" + url.PathEscape(name),
 	})
 	return err
 }

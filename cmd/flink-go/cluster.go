@@ -42,6 +42,7 @@ func newClusterStart(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "start",
 		Short: "Start a JobManager and TaskManagers in the background",
+		Long:  "Unless you choose its size, the cluster adds TaskManagers while jobs need them, up to 65 slots.",
 		Example: "  flink-go cluster start --taskmanagers 2 --slots 4\n" +
 			"  flink-go cluster start --jobmanagers 3     # with high availability\n" +
 			"  flink-go cluster start -t kubernetes-session",
@@ -67,6 +68,9 @@ func newClusterStart(a *app) *cobra.Command {
 			case t != "":
 				return a.hostedStart(c.Context(), t, taskManagers, slots, asJSON)
 			}
+			if !slices.ContainsFunc([]string{"jobmanagers", "taskmanagers", "slots"}, c.Flags().Changed) && a.letGrow() {
+				slots = 1
+			}
 			return a.clusterStart(c.Context(), jobManagers, taskManagers, slots, asJSON)
 		},
 	}
@@ -76,6 +80,26 @@ func newClusterStart(a *app) *cobra.Command {
 	f.IntVar(&slots, "slots", 0, "slots per TaskManager (default: taskmanager.numberOfTaskSlots)")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	return c
+}
+
+// letGrow makes a cluster whose size nobody has chosen start more TaskManagers when its slots are taken, as by
+// materialized tables. These have several slots each, to save memory, while the first keeps its one slot, because a
+// slot's share of the cores and of a container's memory shrinks with their number.
+func (a *app) letGrow() bool {
+	c, err := a.config()
+	if err != nil { // The caller meets it again.
+		return false
+	}
+	_, hasSlots := conf.TaskManagerNumberOfTaskSlots.Lookup(c)
+	_, hasDriver := conf.ResourceManagerDriver.Lookup(c)
+	if hasSlots || hasDriver || c.HighlyAvailable() || c.RecoversFromStorage() {
+		return false
+	}
+	a.defines = append(a.defines, conf.ResourceManagerDriver.Key+"=process", conf.TaskManagerNumberOfTaskSlots.Key+"=8")
+	if _, limited := conf.SlotManagerNumberOfSlotsMax.Lookup(c); !limited {
+		a.defines = append(a.defines, conf.SlotManagerNumberOfSlotsMax.Key+"=65")
+	}
+	return true
 }
 
 // clusterState is what start and status say in JSON.

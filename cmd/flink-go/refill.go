@@ -14,7 +14,6 @@ import (
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
-	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/engine/sources"
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/exec"
@@ -72,6 +71,15 @@ func (r *refillReport) prepare(ctx context.Context, a *app, c *conf.Config, id c
 	if err != nil {
 		return err
 	}
+	return r.judge(ctx, old, next, func(read func(*checkpoint.Metadata) error) error {
+		return a.readCheckpointOf(ctx, id.String(), read)
+	})
+}
+
+// judge is prepare for the outline of the running job. latest calls its argument with that job's latest checkpoint.
+func (r *refillReport) judge(
+	ctx context.Context, old exec.Outline, next *session.Job, latest func(func(*checkpoint.Metadata) error) error,
+) error {
 	outline, err := next.Outline()
 	if err != nil {
 		return err
@@ -81,7 +89,7 @@ func (r *refillReport) prepare(ctx context.Context, a *app, c *conf.Config, id c
 	read := map[string]connect.Progress{} // by the UID of a source
 	var unread error
 	if refusal == nil {
-		unread = a.readCheckpointOf(ctx, id.String(), func(meta *checkpoint.Metadata) error {
+		unread = latest(func(meta *checkpoint.Metadata) error {
 			refusal = checkpoint.CanRefill(meta.CheckpointMetadata, &planned.Plan)
 			for _, s := range planned.Sources {
 				if s.UID == "" {
@@ -188,7 +196,6 @@ func (a *app) runningOutline(
 		return none, err
 	}
 	script := session.Script{Name: "the running script", Text: []byte(text), Storage: like.Storage, Topic: like.Topic}
-	script.Facts = map[string]string{sqljob.MaintainsFact: like.Facts[sqljob.MaintainsFact]}
 	plan, err := session.NewPlan(script, sqlSettings(c, settings), nil)
 	if err != nil {
 		return none, fmt.Errorf("a refill compares the script with the running one, which cannot be planned here: %w", err)

@@ -19,6 +19,8 @@ import (
 	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/client/sqlcluster"
+	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/session"
 	"github.com/flink-go/flink-go/internal/sql/shell"
@@ -36,6 +38,7 @@ type sqlFlags struct {
 	file, text, init, history string
 	format                    string
 	asJSON                    bool
+	needsCluster              bool // so it looks for one also without -m or -t
 }
 
 func newSQL(a *app) *cobra.Command {
@@ -115,7 +118,7 @@ func (a *app) newSQLClient(f sqlFlags) (*sqlClient, error) {
 	}
 	s := &sqlClient{app: a, flags: f, settings: sqlSettings(c, defines)}
 	_, configured := conf.ExecutionTarget.Lookup(c)
-	switch embedded := target == "local" || a.jobmanager == "" && a.target == "" && !configured; {
+	switch embedded := target == "local" || a.jobmanager == "" && a.target == "" && !configured && !f.needsCluster; {
 	case f.format != "" && !slices.Contains(sqlFormats, f.format):
 		return nil, usage("unknown --format %q: want one of %s", f.format, strings.Join(sqlFormats, ", "))
 	case f.format != "" && f.asJSON:
@@ -150,12 +153,15 @@ func (s *sqlClient) define(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	script.Topic, script.Storage = s.cluster.topics(ctx), planningStorage()
+	script.Topic, script.Catalog, script.Storage = s.cluster.topics(ctx), s.cluster.catalog(ctx), planningStorage()
 	if s.last, err = session.NewPlan(script, s.settings, s.warn); err != nil {
 		return err
 	}
 	if len(s.last.Jobs()) > 0 {
 		return usage("%s has a query or an INSERT, but -i takes only definitions and settings: use -f", script.Name)
+	}
+	if s.last.ChangesCatalog() {
+		return usage("%s changes the catalog of the cluster, but -i only prepares the session: use -f", script.Name)
 	}
 	for _, warning := range conf.SQLWarnings(s.settings) {
 		s.warn(warning)
@@ -169,7 +175,7 @@ func (s *sqlClient) warn(text string) { _, _ = fmt.Fprintln(&tame{Writer: s.err}
 func (s *sqlClient) runScript(ctx context.Context, script session.Script) error {
 	earlier := s.last.Next()
 	script.Definitions, script.Facts = earlier.Definitions, earlier.Facts
-	script.Topic, script.Storage = s.cluster.topics(ctx), planningStorage()
+	script.Topic, script.Catalog, script.Storage = s.cluster.topics(ctx), s.cluster.catalog(ctx), planningStorage()
 	plan, err := session.NewPlan(script, s.settings, s.warn)
 	if err == nil && s.cluster != nil {
 		err = s.cluster.check(plan, s.warn)
@@ -193,9 +199,16 @@ func (s *sqlClient) runScript(ctx context.Context, script session.Script) error 
 		},
 	}
 	if s.cluster != nil {
-		o.Command = s.cluster.command
+		o.Command, o.Change = s.cluster.command, s.change
 	}
 	return plan.Run(ctx, o)
+}
+
+func (s *sqlClient) change(ctx context.Context, r catalog.Request) error {
+	if err := s.cluster.connect(ctx); err != nil {
+		return err
+	}
+	return sqlcluster.Change(ctx, s.cluster.client, r, s.warn)
 }
 
 func (s *sqlClient) runJob(ctx context.Context, j *session.Job) error {

@@ -24,6 +24,7 @@ import (
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/internal/client/sqlcluster"
+	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/jobbinary"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/session"
@@ -34,6 +35,9 @@ const sqlJobVerb = sqljob.Verb
 
 // slotPatience is how long a query waits for its slots before the client says why.
 const slotPatience = 3 * time.Second
+
+// catalogTimeout is long enough for a change of leader.
+const catalogTimeout = 15 * time.Second
 
 // sqlCluster is where the jobs of a SQL client run. It connects at the first query or command.
 type sqlCluster struct {
@@ -92,13 +96,26 @@ func (c *sqlCluster) command(ctx context.Context, command sqljob.Command) (_ []s
 	if err == nil {
 		err = c.connect(ctx)
 	}
-	if err == nil && command.Create != nil && command.Create.OrAlter {
-		err = c.refillAltered(ctx, command.Create)
-	}
 	if err != nil {
 		return nil, nil, err
 	}
 	return sqlcluster.Run(ctx, c.client, command)
+}
+
+// catalog returns the Catalog of a script. c may be nil.
+func (c *sqlCluster) catalog(ctx context.Context) func() (*catalog.Catalog, error) {
+	if c == nil || c.target.perJob() {
+		return nil
+	}
+	return func() (*catalog.Catalog, error) {
+		// The shell also asks for it when the statement is over, to complete a word.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), catalogTimeout)
+		defer cancel()
+		if err := c.connect(ctx); err != nil {
+			return nil, err
+		}
+		return sqlcluster.Catalog(ctx, c.client)
+	}
 }
 
 // topics returns the Topic of a script. c may be nil.
@@ -310,6 +327,9 @@ func newSQLJob() *cobra.Command {
 			j, err := session.JobAt(shipped.Script, shipped.Settings, shipped.Index)
 			if err != nil {
 				return err
+			}
+			if shipped.Check != nil {
+				j = checkJob(c.Context(), j, shipped.Check)
 			}
 			if j.Query {
 				j.Collect()

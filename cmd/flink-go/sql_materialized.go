@@ -2,52 +2,68 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"errors"
+	"strings"
 
-	"github.com/flink-go/flink-go/internal/client/sqlcluster"
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/session"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
 
-// refillAltered switches the job of a materialized table to a definition that differs from the stored one. The caller
-// stores that afterwards, so an interrupted statement can be repeated.
-//
-// It always refills. An upgrade that keeps the state would leave the rows that the old query has computed.
-func (c *sqlCluster) refillAltered(ctx context.Context, m *sqljob.Materialized) error {
-	stored, err := sqlcluster.Catalog(ctx, c.client)
+// checkJob returns the job by which the leader learns whether next can refill the job of a materialized table.
+func checkJob(ctx context.Context, next *session.Job, c *sqljob.Check) *session.Job {
+	open := func(task *stream.RuntimeContext) (stream.Reader[string], error) {
+		verdict, err := checkMaterialized(ctx, next, c)
+		if err != nil {
+			return nil, err
+		}
+		return noRows{}, task.List(sqljob.VerdictAccumulator).Add(verdict)
+	}
+	return &session.Job{Name: "Check of " + next.Name, Build: func(env *stream.Env) {
+		env.RestartStrategy(stream.NoRestart())
+		stream.Discard(stream.From(env, stream.Source[string]{Name: "Check", Bounded: true, Parallelism: 1, Open: open}))
+	}}
+}
+
+type noRows struct{}
+
+func (noRows) Next(*string) (int64, stream.Status, error) { return 0, stream.End, nil }
+
+func (noRows) Close() error { return nil }
+
+// checkMaterialized is check --refill without the choice to consent.
+func checkMaterialized(ctx context.Context, next *session.Job, c *sqljob.Check) (v sqljob.Verdict, _ error) {
+	running, err := session.JobAt(c.Running.Script, c.Running.Settings, c.Running.Index)
 	if err != nil {
-		return err
+		return v, err
 	}
-	old := stored.Find(m.Table.Name)
-	if old == nil || old.Digest == m.Table.Digest {
-		return nil
-	}
-	id := old.Job
-	m.Replaces = old.Digest
-	if err := stored.Alter(m.Table, m.Replaces); err != nil {
-		return err
-	}
-	script := m.Job.Script
-	script.Topic, script.Storage = c.topics(ctx), planningStorage()
-	j, err := session.JobAt(script, m.Job.Settings, m.Job.Index)
+	old, err := running.Outline()
 	if err != nil {
-		return err
+		return v, err
 	}
-	own, report := c.app, &refillReport{script: "the new definition", job: m.Table.Name}
-	own.defines, own.out = sqlDefines(j), own.err
-	if err := report.prepare(ctx, &own, c.conf, id, j); err != nil {
-		return err
+	latest := func() (string, error) {
+		found, err := resume.Latest(ctx, planningStorage(), c.Directory)
+		if err == nil && found.URL == "" {
+			err = errors.New("the job has no checkpoint")
+		}
+		return found.URL, err
 	}
-	if err := report.print(own.err); err != nil {
-		return err
+	r := new(refillReport)
+	err = r.judge(ctx, old, next, func(read func(*checkpoint.Metadata) error) error { return readLatest(ctx, latest, read) })
+	if r.OK {
+		return sqljob.Verdict{Refill: next.Script.Refill}, err
 	}
-	if !report.OK {
-		return fmt.Errorf("materialized table %s keeps its definition: drop it, and create it again", m.Table.Name)
+	reasons := r.Refusals
+	for _, s := range r.Sources {
+		if s.Missing != "" {
+			reasons = append(reasons, "the history of "+s.Table+" is incomplete: "+s.Missing)
+		}
 	}
-	program, remove, err := writeSQLProgram(j.Spec())
-	if err != nil {
-		return err
+	if r.repeats || r.hazards {
+		reasons = append(reasons, "its target "+r.Targets[0].Gets)
 	}
-	defer remove()
-	return own.upgrade(ctx, id, program, runFlags{}, switchFlags{refills: true})
+	v.Refusal = strings.Join(reasons, "; ") + ". To accept that, drop the table and create it again"
+	return v, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/client/sqlcluster"
+	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/sql/session"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
@@ -58,11 +59,24 @@ func (a *app) withScript(
 		defer client.Close()
 		return sqlcluster.TopicSchema(ctx, client, name)
 	}
+	if running != (core.JobID{}) || a.jobmanager != "" {
+		script.Catalog = func() (*catalog.Catalog, error) {
+			client, err := a.client()
+			if err != nil {
+				return nil, err
+			}
+			defer client.Close()
+			return sqlcluster.Catalog(ctx, client)
+		}
+	}
 	plan, err := session.NewPlan(script, sqlSettings(c, defines), func(text string) {
 		_, _ = fmt.Fprintln(&tame{Writer: a.err}, "warning:", text)
 	})
 	if err != nil {
 		return err
+	}
+	if plan.ChangesCatalog() {
+		return usage("%s changes the catalog of the cluster: do that with flink-go sql or sql apply.", script.Name)
 	}
 	jobs := plan.Jobs()
 	if len(jobs) != 1 {

@@ -13,7 +13,7 @@
 //	jobbinary       starts job binaries in their roles
 //	shipped         hands settings and side files to the processes of a job
 //	sqljob          the script of a SQL job, and what the SQL gateway asks its child
-//	catalog         the stored list of materialized tables
+//	catalog         the stored tables, views and materialized tables, and the rules for changing them
 //	subscription    the protocol of a Job Pipeline subscriber
 //	splits          assigns the splits of a source to its subtasks
 //	resume          lets an embedded job continue from its last checkpoint

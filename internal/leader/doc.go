@@ -11,5 +11,6 @@
 //	monitor     fetches metrics, and keeps the health and recent load of running jobs
 //	workerlogs  reads and merges the output of a job's workers
 //	sqlgateway  the sessions and operations of the SQL gateway
+//	tablejobs   stores the SQL catalog, and keeps the jobs of materialized tables in line with it
 //	pgwire      serves those sessions to PostgreSQL clients; only the commands link it
 package leader

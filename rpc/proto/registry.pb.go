@@ -26,30 +26,32 @@ type RegistryKind int32
 
 const (
 	RegistryKind_REGISTRY_KIND_UNSPECIFIED RegistryKind = 0
-	RegistryKind_REGISTRY_KIND_MEMBER      RegistryKind = 1 // member id -> RegistryMember: the addresses of a JobManager
-	RegistryKind_REGISTRY_KIND_JOB         RegistryKind = 2 // job id in hex -> RegisteredJob: a job that has not ended
-	RegistryKind_REGISTRY_KIND_CHECKPOINTS RegistryKind = 3 // job id in hex -> CheckpointPointers
-	RegistryKind_REGISTRY_KIND_RESULT      RegistryKind = 4 // job id in hex -> RegisteredResult: a job that has ended
-	RegistryKind_REGISTRY_KIND_TOPIC       RegistryKind = 5 // namespace/topic/parallel-n of job pipelines
-	RegistryKind_REGISTRY_KIND_COUNTER     RegistryKind = 6 // a name -> a number that only increases
-	RegistryKind_REGISTRY_KIND_OPERATION   RegistryKind = 7 // "<job id in hex, or disposal>/<trigger id>" -> RegisteredOperation
-	RegistryKind_REGISTRY_KIND_UPLOAD      RegistryKind = 8 // id of a program that was uploaded to be run later -> RegisteredUpload
-	RegistryKind_REGISTRY_KIND_SCALING     RegistryKind = 9 // job id in hex -> JSON of the autoscaler's latest decisions
+	RegistryKind_REGISTRY_KIND_MEMBER      RegistryKind = 1  // member id -> RegistryMember: the addresses of a JobManager
+	RegistryKind_REGISTRY_KIND_JOB         RegistryKind = 2  // job id in hex -> RegisteredJob: a job that has not ended
+	RegistryKind_REGISTRY_KIND_CHECKPOINTS RegistryKind = 3  // job id in hex -> CheckpointPointers
+	RegistryKind_REGISTRY_KIND_RESULT      RegistryKind = 4  // job id in hex -> RegisteredResult: a job that has ended
+	RegistryKind_REGISTRY_KIND_TOPIC       RegistryKind = 5  // namespace/topic/parallel-n of job pipelines
+	RegistryKind_REGISTRY_KIND_COUNTER     RegistryKind = 6  // a name -> a number that only increases
+	RegistryKind_REGISTRY_KIND_OPERATION   RegistryKind = 7  // "<job id in hex, or disposal>/<trigger id>" -> RegisteredOperation
+	RegistryKind_REGISTRY_KIND_UPLOAD      RegistryKind = 8  // id of a program that was uploaded to be run later -> RegisteredUpload
+	RegistryKind_REGISTRY_KIND_SCALING     RegistryKind = 9  // job id in hex -> JSON of the autoscaler's latest decisions
+	RegistryKind_REGISTRY_KIND_CATALOG     RegistryKind = 10 // name of a SQL catalog -> JSON of its tables
 )
 
 // Enum value maps for RegistryKind.
 var (
 	RegistryKind_name = map[int32]string{
-		0: "REGISTRY_KIND_UNSPECIFIED",
-		1: "REGISTRY_KIND_MEMBER",
-		2: "REGISTRY_KIND_JOB",
-		3: "REGISTRY_KIND_CHECKPOINTS",
-		4: "REGISTRY_KIND_RESULT",
-		5: "REGISTRY_KIND_TOPIC",
-		6: "REGISTRY_KIND_COUNTER",
-		7: "REGISTRY_KIND_OPERATION",
-		8: "REGISTRY_KIND_UPLOAD",
-		9: "REGISTRY_KIND_SCALING",
+		0:  "REGISTRY_KIND_UNSPECIFIED",
+		1:  "REGISTRY_KIND_MEMBER",
+		2:  "REGISTRY_KIND_JOB",
+		3:  "REGISTRY_KIND_CHECKPOINTS",
+		4:  "REGISTRY_KIND_RESULT",
+		5:  "REGISTRY_KIND_TOPIC",
+		6:  "REGISTRY_KIND_COUNTER",
+		7:  "REGISTRY_KIND_OPERATION",
+		8:  "REGISTRY_KIND_UPLOAD",
+		9:  "REGISTRY_KIND_SCALING",
+		10: "REGISTRY_KIND_CATALOG",
 	}
 	RegistryKind_value = map[string]int32{
 		"REGISTRY_KIND_UNSPECIFIED": 0,
@@ -62,6 +64,7 @@ var (
 		"REGISTRY_KIND_OPERATION":   7,
 		"REGISTRY_KIND_UPLOAD":      8,
 		"REGISTRY_KIND_SCALING":     9,
+		"REGISTRY_KIND_CATALOG":     10,
 	}
 )
 
@@ -3005,7 +3008,7 @@ const file_rpc_proto_registry_proto_rawDesc = "" +
 	"\aprogram\x18\x04 \x01(\fR\aprogram\x12\x18\n" +
 	"\acleaned\x18\x05 \x01(\bR\acleaned\x12-\n" +
 	"\x04last\x18\x06 \x01(\v2\x19.flinkgo.v1.RegisteredJobR\x04last\x12@\n" +
-	"\vcheckpoints\x18\a \x01(\v2\x1e.flinkgo.v1.CheckpointPointersR\vcheckpoints*\x9d\x02\n" +
+	"\vcheckpoints\x18\a \x01(\v2\x1e.flinkgo.v1.CheckpointPointersR\vcheckpoints*\xb8\x02\n" +
 	"\fRegistryKind\x12\x1d\n" +
 	"\x19REGISTRY_KIND_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14REGISTRY_KIND_MEMBER\x10\x01\x12\x15\n" +
@@ -3016,7 +3019,9 @@ const file_rpc_proto_registry_proto_rawDesc = "" +
 	"\x15REGISTRY_KIND_COUNTER\x10\x06\x12\x1b\n" +
 	"\x17REGISTRY_KIND_OPERATION\x10\a\x12\x18\n" +
 	"\x14REGISTRY_KIND_UPLOAD\x10\b\x12\x19\n" +
-	"\x15REGISTRY_KIND_SCALING\x10\t2\xd2\x04\n" +
+	"\x15REGISTRY_KIND_SCALING\x10\t\x12\x19\n" +
+	"\x15REGISTRY_KIND_CATALOG\x10\n" +
+	"2\xd2\x04\n" +
 	"\bRegistry\x12T\n" +
 	"\rCommitCommand\x12 .flinkgo.v1.CommitCommandRequest\x1a!.flinkgo.v1.CommitCommandResponse\x12N\n" +
 	"\vReadEntries\x12\x1e.flinkgo.v1.ReadEntriesRequest\x1a\x1f.flinkgo.v1.ReadEntriesResponse\x12Q\n" +

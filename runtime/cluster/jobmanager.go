@@ -18,6 +18,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/history"
 	"github.com/flink-go/flink-go/internal/control/locations"
+	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/internal/control/storedregistry"
 	"github.com/flink-go/flink-go/internal/leader/workerlogs"
 	"github.com/flink-go/flink-go/internal/transport/certs"
@@ -370,6 +371,10 @@ func (m *JobManager) startWeb(c *conf.Config, store *blob.Store) error {
 		Certificates: m.restCertificates,
 		ArchivedLog:  workerlogs.Archived(m.history, archiveDir(c)),
 		ProbeStorage: m.probeStorage,
+		LatestCheckpoint: func(ctx context.Context, directory string) (string, error) {
+			latest, err := resume.Latest(ctx, m.storage, directory)
+			return latest.URL, err
+		},
 		ReadCheckpoint: func(ctx context.Context, url string) (*pb.CheckpointMetadata, error) {
 			meta, err := checkpoint.Read(ctx, m.storage, url)
 			if err != nil {

@@ -94,11 +94,11 @@ func TestPostgresClients(t *testing.T) {
 		}
 		run(t, []string{
 			"default_database|orders|table|", "Name|Owner\ndefault_database|", "catalog is not supported",
-			"n|INT||not null|\ns|STRING|||", "default_catalog||UTF8",
+			"n|INT||not null|\ns|STRING|||", "cluster||UTF8",
 			`t|-12345678901234567890.50|0.5|2024-02-29|2024-02-29 01:02:03.5|\x01ff|[1,null]||~`,
 		}, "psql", "-XA", "-P", "null=~", base+token,
 			"-c", "CREATE TABLE orders (n INT, s STRING, PRIMARY KEY (n) NOT ENFORCED) WITH ('connector' = 'datagen')",
-			"-c", `\dt`, "-c", `\dn`, "-c", `\df`, "-c", `\d orders`, "-c", `\l`,
+			"-c", `\dt`, "-c", `\dn`, "-c", `\df`, "-c", `\d orders`, "-c", `\l`, "-c", "DROP TABLE orders",
 			"-c", "SELECT TRUE, -12345678901234567890.50, 5e-1, DATE '2024-02-29', TIMESTAMP '2024-02-29 01:02:03.5', "+
 				"x'01ff', ARRAY[1, NULL], '', CAST(NULL AS INT)")
 	})
@@ -165,7 +165,7 @@ func TestPostgresClients(t *testing.T) {
 			script, "python", "testdata/pgclients/client.py", base+token)
 		run(t, []string{"42 it's default_database",
 			"2024-02-29 13:00:00.5+02,2024-02-29,13:00:00.000000,\\x01,0.0000001,[1,2],;",
-			"default_catalog,;default_database,;a_b,TABLE,;price,numeric,7,2,;"},
+			"cluster,;default_database,;a_b,TABLE,;price,numeric,7,2,;"},
 			script, "java", "testdata/pgclients/Client.java", "jdbc:"+base+token)
 	})
 }

@@ -1,71 +1,101 @@
 package sqlcluster
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/catalog"
-	"github.com/flink-go/flink-go/internal/control/sqljob"
+	"github.com/flink-go/flink-go/internal/sys/retry"
 )
 
-const statusCreating = "CREATING"
+const (
+	// tablePatience is how long a statement waits for the job of a table to start.
+	tablePatience = 15 * time.Second
+	// catalogPatience is how long the cluster may fail to say how a change is doing.
+	catalogPatience = time.Minute
+)
 
-// Listed returns a table as REST shows it. jobStatus is "" if the cluster has no such job.
-func Listed(t catalog.Table, jobStatus string) rest.MaterializedTable {
-	if jobStatus == "" && !t.Submitted {
-		jobStatus = statusCreating
-	}
-	out := rest.MaterializedTable{
-		Name: t.Name, DDL: t.DDL, PrimaryKey: t.PrimaryKey, DependsOn: t.DependsOn, Topic: t.Topic, Digest: t.Digest,
-		Job: t.Job, Status: cmp.Or(jobStatus, "UNKNOWN"),
-	}
-	for _, c := range t.Columns {
-		out.Columns = append(out.Columns, rest.TableColumn(c))
-	}
-	return out
-}
-
-// Catalog returns a copy of the cluster's catalog.
+// Catalog returns a copy of the cluster's catalog. That of an earlier release is empty.
 func Catalog(ctx context.Context, c *rest.Client) (*catalog.Catalog, error) {
-	listed, err := c.Catalog(ctx)
-	stored := new(catalog.Catalog)
-	for _, t := range listed.Tables {
-		table := catalog.Table{
-			Name: t.Name, DDL: t.DDL, PrimaryKey: t.PrimaryKey, DependsOn: t.DependsOn, Topic: t.Topic,
-			Digest: t.Digest, Job: t.Job, Submitted: t.Status != statusCreating,
-		}
-		for _, column := range t.Columns {
-			table.Columns = append(table.Columns, catalog.Column(column))
-		}
-		stored.Tables = append(stored.Tables, table)
+	content, err := c.StoredCatalog(ctx)
+	if err != nil && core.KindOf(err) != core.NotFound {
+		return nil, err
 	}
-	return stored, err
+	return catalog.Decode(content)
 }
 
-func createMaterialized(ctx context.Context, c *rest.Client, m *sqljob.Materialized) error {
-	planned, err := json.Marshal(m)
+// Change stores a request, and waits until the jobs have followed it. They also do if the caller gives up.
+func Change(ctx context.Context, c *rest.Client, r catalog.Request, warn func(string)) error {
+	if len(r.Changes) == 0 {
+		return nil
+	}
+	planned, err := json.Marshal(r)
+	if err == nil {
+		err = c.ChangeCatalog(ctx, planned)
+	}
 	if err != nil {
 		return err
 	}
-	return c.CreateMaterializedTable(ctx, planned)
+	for _, change := range r.Changes {
+		if change.To == nil || change.To.Kind == catalog.Materialized {
+			err = errors.Join(err, await(ctx, c, change, warn))
+		}
+	}
+	return err
+}
+
+func await(ctx context.Context, c *rest.Client, change catalog.Change, warn func(string)) error {
+	backoff := retry.NewBackoff(20*time.Millisecond, 200*time.Millisecond)
+	for began, answered := time.Now(), time.Now(); ; {
+		all, err := c.Catalog(ctx)
+		if err == nil {
+			answered = time.Now()
+			var t rest.CatalogTable
+			if i := slices.IndexFunc(all.Tables, func(t rest.CatalogTable) bool { return t.Name == change.Name }); i >= 0 {
+				t = all.Tables[i]
+			}
+			busy := slices.Contains([]string{"ALTERING", "SUSPENDING", "DROPPING"}, t.Status)
+			if !busy && (t.Status != "STARTING" || time.Since(began) > tablePatience) {
+				return judge(change, t, warn)
+			}
+		} else if time.Since(answered) > catalogPatience {
+			return fmt.Errorf("the change of table %s may still be in progress: %w", change.Name, err)
+		}
+		if err := backoff.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// judge says how a change has ended, given the table afterwards.
+func judge(change catalog.Change, t rest.CatalogTable, warn func(string)) error {
+	switch {
+	case change.Action == catalog.Drop, change.Action == catalog.Suspend:
+	case t.Name == "":
+		return fmt.Errorf("materialized table %s was dropped meanwhile", change.Name)
+	case change.To != nil && t.Digest != change.To.Digest():
+		return fmt.Errorf("materialized table %s keeps its earlier definition: %s", t.Name, t.Reason)
+	case t.Status == "FAILED":
+		return fmt.Errorf("materialized table %s is stored, but its job has failed: %s", t.Name, t.Reason)
+	case t.Status == "STARTING", t.Status == "RESTARTING":
+		warn(fmt.Sprintf("materialized table %s is %s: %s", t.Name, strings.ToLower(t.Status), t.Reason))
+	}
+	return nil
 }
 
 func showMaterialized(ctx context.Context, c *rest.Client) (columns []string, rows [][]string, err error) {
 	all, err := c.Catalog(ctx)
 	for _, t := range all.Tables {
-		rows = append(rows, []string{t.Name, t.Status, t.Job.String(), strings.Join(t.DependsOn, ", ")})
+		if t.Kind == string(catalog.Materialized) {
+			rows = append(rows, []string{t.Name, t.Status, t.Job.String(), strings.Join(t.Inputs, ", "), t.Reason})
+		}
 	}
-	return []string{"materialized table name", "status", "job id", "reads"}, rows, err
-}
-
-func dropMaterialized(ctx context.Context, c *rest.Client, command sqljob.Command) error {
-	err := c.DropMaterializedTable(ctx, command.Table)
-	if command.IfExists && core.KindOf(err) == core.NotFound {
-		return nil
-	}
-	return err
+	return []string{"materialized table name", "status", "job id", "reads", "reason"}, rows, err
 }

@@ -23,10 +23,6 @@ func Run(ctx context.Context, c *rest.Client, command sqljob.Command) (columns [
 		return stopJob(ctx, c, command)
 	case sqljob.ShowMaterialized:
 		return showMaterialized(ctx, c)
-	case sqljob.CreateMaterialized:
-		return []string{"result"}, [][]string{{"OK"}}, createMaterialized(ctx, c, command.Create)
-	case sqljob.DropMaterialized:
-		return []string{"result"}, [][]string{{"OK"}}, dropMaterialized(ctx, c, command)
 	default:
 		return nil, nil, fmt.Errorf("this release does not know the statement %s", command.Kind)
 	}

@@ -1,8 +1,10 @@
-// Package catalog is the stored form of a cluster's materialized tables, and the rules for changing them. It links no
-// SQL engine and does no I/O. All types are plain values.
+// Package catalog is the stored form of a cluster's tables, views and materialized tables, and the rules for changing
+// them. It links no SQL engine and does no I/O. All types are plain values, whose maps and slices never change.
 package catalog
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -11,30 +13,137 @@ import (
 	"github.com/flink-go/flink-go/core"
 )
 
-const version = 1
+const (
+	version = 1
+	maxSize = 3 << 20 // of the stored form, which is one entry of the registry
+)
 
-// Table is a materialized table.
-type Table struct {
+// Kind says what a Definition defines.
+type Kind string
+
+// The kinds.
+const (
+	Plain        Kind = "TABLE"
+	View         Kind = "VIEW"
+	Materialized Kind = "MATERIALIZED_TABLE"
+)
+
+// Words returns the kind as statements spell it.
+func (k Kind) Words() string { return strings.ReplaceAll(string(k), "_", " ") }
+
+// Definition is a table, a view or a materialized table.
+type Definition struct {
 	Name       string   `json:"name"`
+	Kind       Kind     `json:"kind"`
 	DDL        string   `json:"ddl"`
 	Columns    []Column `json:"columns"`
 	PrimaryKey []string `json:"primaryKey,omitempty"`
-	DependsOn  []string `json:"dependsOn,omitempty"` // the topics that it reads
-	Topic      string   `json:"topic,omitempty"`     // "" if it is written to another connector
-	// Digest covers its statement, and the definitions and settings before that.
-	Digest string     `json:"digest"`
-	Job    core.JobID `json:"jid,omitzero"`
-	// Submitted is false until the cluster is known to have had the job.
-	Submitted bool `json:"submitted,omitempty"`
+	Inputs     []string `json:"inputs,omitempty"` // the names in the catalog that it uses directly
+	Connector  string   `json:"connector,omitempty"`
+	Project    string   `json:"project,omitempty"` // that owns it
+
+	// Only a materialized table has the rest.
+	Topic  string `json:"topic,omitempty"`  // "" if it is written to another connector
+	ReadAs string `json:"readAs,omitempty"` // the CREATE TABLE by which queries read it
+	Job    Job    `json:"job,omitzero"`
 }
 
-// Column is a column of a Table.
+// Column is a column of a Definition.
 type Column struct {
 	Name string `json:"name"`
 	Type string `json:"type"` // as in DDL
 }
 
-// Catalog is all materialized tables, each after those that it reads.
+// Job is what the DDL of a materialized table needs to be planned alike in every process.
+type Job struct {
+	Definitions string            `json:"definitions,omitempty"` // of the session that has created it
+	Settings    map[string]string `json:"settings,omitempty"`    // of that session
+	Facts       map[string]string `json:"facts,omitempty"`       // that planning has looked up, also in the catalog
+	Runtime     map[string]string `json:"runtime,omitempty"`     // the settings that are not for the planner
+	// Subscribes has the columns that the job reads, by topic.
+	Subscribes map[string][]string `json:"subscribes,omitempty"`
+}
+
+// String names the definition in a message.
+func (d *Definition) String() string { return strings.ToLower(d.Kind.Words()) + " " + d.Name }
+
+// Digest changes with any part of the definition.
+func (d *Definition) Digest() string {
+	text, _ := json.Marshal(d) // It has only strings.
+	return fmt.Sprintf("%.16x", sha256.Sum256(text))
+}
+
+// Table is a definition, and how far the job of a materialized one has followed it.
+type Table struct {
+	Definition
+	Run Run `json:"run,omitzero"`
+}
+
+// Run is the progress of a materialized table. Requests set Want and Edit, and the leader does the rest.
+type Run struct {
+	Want Want  `json:"want,omitempty"`
+	Edit *Edit `json:"edit,omitempty"` // to which the job has not switched yet
+
+	Job       core.JobID `json:"jid,omitzero"`        // stored before it is submitted
+	Version   int        `json:"version,omitempty"`   // of Job, which runs the definition
+	From      string     `json:"from,omitempty"`      // the checkpoint from which Job or its successor starts
+	Directory string     `json:"directory,omitempty"` // of the checkpoints of Job, once it has one
+	Ended     Ended      `json:"ended,omitempty"`
+	Reason    string     `json:"reason,omitempty"` // why the job has failed, or the latest edit was not applied
+}
+
+// HasState reports whether the table is known to have rows that a new job would have to continue from.
+func (r *Run) HasState() bool { return r.From != "" || r.Directory != "" || r.Ended == Finished }
+
+// Edit is the next definition of a materialized table.
+type Edit struct {
+	To      Definition `json:"to"`
+	Refills bool       `json:"refills,omitempty"` // otherwise the job keeps its state
+}
+
+// Want is what a user has asked of a materialized table. The zero value lets it run.
+type Want string
+
+// The other values of Want.
+const (
+	Suspended Want = "suspended"
+	Dropped   Want = "dropped"
+)
+
+// Ended says why a materialized table has no job. It is "" while it has or needs one.
+type Ended string
+
+// The other values of Ended.
+const (
+	Stopped  Ended = "stopped"
+	Finished Ended = "finished"
+	Failed   Ended = "failed"
+)
+
+// Reference is what a query needs to know of a table. Jobs store it, so that their workers need no catalog.
+type Reference struct {
+	Statement    string `json:"statement"` // CREATE TABLE or CREATE VIEW
+	Materialized bool   `json:"materialized,omitempty"`
+	Published    bool   `json:"published,omitempty"`
+	Halted       string `json:"halted,omitempty"` // why its topic cannot be read now
+}
+
+// Reference returns the JSON of the Reference to a table, or "" if t is nil.
+func (t *Table) Reference() string {
+	if t == nil {
+		return ""
+	}
+	r := Reference{Statement: cmp.Or(t.ReadAs, t.DDL), Materialized: t.Kind == Materialized, Published: t.Topic != ""}
+	if t.Run.Ended == Failed {
+		r.Halted = "has failed"
+	} else if t.Run.Want == Suspended {
+		r.Halted = "is suspended"
+	}
+	text, _ := json.Marshal(r) // It has only strings.
+	return string(text)
+}
+
+// Catalog is all tables, each after its inputs.
 type Catalog struct {
 	Version int     `json:"version"`
 	Tables  []Table `json:"tables"`
@@ -55,7 +164,10 @@ func Decode(content []byte) (*Catalog, error) {
 	return c, nil
 }
 
-// Find returns the table of a name, or nil.
+// Clone returns a catalog that changes independently of c.
+func (c *Catalog) Clone() *Catalog { return &Catalog{version, slices.Clone(c.Tables)} }
+
+// Find returns the table of a name, or nil. It is valid until the catalog changes.
 func (c *Catalog) Find(name string) *Table {
 	if i := slices.IndexFunc(c.Tables, func(t Table) bool { return t.Name == name }); i >= 0 {
 		return &c.Tables[i]
@@ -63,56 +175,89 @@ func (c *Catalog) Find(name string) *Table {
 	return nil
 }
 
-// Create adds a table, and returns it. repeatable accepts one that exists with the same definition. So does a table
-// whose creation was interrupted, which keeps its job ID.
-func (c *Catalog) Create(t Table, repeatable bool) (*Table, error) {
-	switch old := c.Find(t.Name); {
-	case old == nil:
-		c.Tables = append(c.Tables, t)
-		return c.Find(t.Name), nil
-	case old.Digest == t.Digest && (repeatable || !old.Submitted):
-		return old, nil
-	case repeatable:
-		return nil, fmt.Errorf("materialized table %s has another definition, and only flink-go sql can alter it: "+
-			"use that, or drop it first", t.Name)
-	default:
-		return nil, fmt.Errorf("materialized table %s exists already: drop it, or write CREATE OR ALTER", t.Name)
+// Set adds or replaces a definition without any check, for a catalog that is only planned against.
+func (c *Catalog) Set(d Definition) {
+	if t := c.Find(d.Name); t != nil {
+		t.Definition = d
+	} else {
+		c.Tables = append(c.Tables, Table{Definition: d})
 	}
 }
 
-// Alter replaces the definition whose digest is was. The table keeps its job.
-func (c *Catalog) Alter(t Table, was string) error {
-	old := c.Find(t.Name)
-	if old == nil || old.Digest != was && old.Digest != t.Digest {
-		return fmt.Errorf("materialized table %s was changed meanwhile: repeat the statement", t.Name)
-	}
-	fits := old.Topic == t.Topic && slices.Equal(old.PrimaryKey, t.PrimaryKey) &&
-		!slices.ContainsFunc(old.Columns, func(c Column) bool { return !slices.Contains(t.Columns, c) })
-	if readers := c.readers(*old); readers != "" && !fits {
-		return fmt.Errorf("materialized table %s is read by %s: keep its key, columns and types, or drop those first",
-			t.Name, readers)
-	}
-	t.Job, t.Submitted = old.Job, true
-	*old = t
-	return nil
+// Remove deletes a table without any check.
+func (c *Catalog) Remove(name string) {
+	c.Tables = slices.DeleteFunc(c.Tables, func(t Table) bool { return t.Name == name })
 }
 
-// readers lists the tables that read t, for a message.
-func (c *Catalog) readers(t Table) string {
-	var names []string
-	for _, other := range c.Tables {
-		if slices.Contains(other.DependsOn, t.Topic) {
-			names = append(names, other.Name)
+// inputs also has those of an edit in progress.
+func (t *Table) inputs() []string {
+	if t.Run.Edit == nil {
+		return t.Inputs
+	}
+	return slices.Concat(t.Inputs, t.Run.Edit.To.Inputs)
+}
+
+// Upstream returns the names that a table uses, directly or not.
+func (c *Catalog) Upstream(name string) []string {
+	return reach(name, func(name string) []string {
+		if t := c.Find(name); t != nil {
+			return t.inputs()
+		}
+		return nil
+	})
+}
+
+// Downstream returns the names of the tables that use one, directly or not.
+func (c *Catalog) Downstream(name string) []string { return reach(name, c.readers) }
+
+func (c *Catalog) readers(name string) (names []string) {
+	for i := range c.Tables {
+		if slices.Contains(c.Tables[i].inputs(), name) {
+			names = append(names, c.Tables[i].Name)
 		}
 	}
-	return strings.Join(names, ", ")
+	return names
 }
 
-// Drop removes a table, unless others read it.
-func (c *Catalog) Drop(t Table) error {
-	if readers := c.readers(t); readers != "" {
-		return fmt.Errorf("materialized table %s is read by %s: drop those first", t.Name, readers)
+func reach(from string, next func(string) []string) (all []string) {
+	for todo := []string{from}; len(todo) > 0; todo = todo[1:] {
+		for _, name := range next(todo[0]) {
+			if !slices.Contains(all, name) {
+				all, todo = append(all, name), append(todo, name)
+			}
+		}
 	}
-	c.Tables = slices.DeleteFunc(c.Tables, func(other Table) bool { return other.Name == t.Name })
+	return all
+}
+
+// Sort puts each table after its inputs, and otherwise keeps their order.
+func (c *Catalog) Sort() error {
+	var sorted []Table
+	placed := map[string]bool{} // false while the inputs of a table are being placed
+	var place func(t *Table) error
+	place = func(t *Table) error {
+		if t == nil {
+			return nil
+		}
+		if done, seen := placed[t.Name]; seen && !done {
+			return fmt.Errorf("%s would read itself", t)
+		} else if seen {
+			return nil
+		}
+		placed[t.Name] = false
+		for _, name := range t.inputs() {
+			if err := place(c.Find(name)); err != nil {
+				return err
+			}
+		}
+		placed[t.Name], sorted = true, append(sorted, *t)
+		return nil
+	}
+	for i := range c.Tables {
+		if err := place(&c.Tables[i]); err != nil {
+			return err
+		}
+	}
+	c.Tables = sorted
 	return nil
 }

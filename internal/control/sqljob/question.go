@@ -3,6 +3,8 @@ package sqljob
 import (
 	"encoding/json"
 	"strings"
+
+	"github.com/flink-go/flink-go/internal/control/catalog"
 )
 
 // AnswerFlag makes Verb read a Question from its side file, and write the Answer where a plan would go.
@@ -12,6 +14,7 @@ const AnswerFlag = "--answer"
 // and JavaScript do.
 type Question struct {
 	Script    Script
+	Catalog   *catalog.Catalog  `json:",omitempty"` // of the cluster
 	Settings  map[string]string // before the definitions
 	Overrides map[string]string // after the definitions, for this script only
 	// Check asks only for Marks and Vocabulary. Otherwise at most one statement may have a result or a job.
@@ -37,6 +40,7 @@ type Answer struct {
 	Read     *PlainRead     `json:",omitempty"` // that gives the same rows as Job
 	Updating bool           // the query also retracts rows
 	Command  *Command
+	Change   *catalog.Request `json:",omitempty"` // precedes Job
 	Job      *Spec
 	// JobSettings are those of Job that are not for the planner.
 	JobSettings map[string]string

@@ -37,6 +37,8 @@ type Script struct {
 	Refill *refill.Plan `json:",omitempty"`
 	// Topic, if not nil, looks up the schema of a topic that Facts lack. It is "" if no job publishes the topic.
 	Topic func(name string) (schema string, err error) `json:"-"`
+	// Catalog, if not nil, returns the cluster's. It replaces the Facts about its tables.
+	Catalog func() (*catalog.Catalog, error) `json:"-"`
 	// Storage opens the files whose schema or statistics Facts lack. nil opens only local ones.
 	Storage *storage.Registry `json:"-"`
 }
@@ -53,9 +55,6 @@ const Placeholder = "\x00"
 // TopicFact is the key of the fact whose value is the JSON schema of a topic.
 func TopicFact(name string) string { return "topic " + name }
 
-// MaintainsFact marks the script of a materialized table's job. There its statement is that job, and no command.
-const MaintainsFact = "maintains"
-
 // Spec is one job of a script. It is a side file of the job, not an argument, which the REST API and process lists
 // would show.
 type Spec struct {
@@ -66,6 +65,7 @@ type Spec struct {
 	// Access is the policy of the JobManager whose gateway has submitted the job. A TaskManager on the same machine may
 	// not know that JobManager's files.
 	Access []fileaccess.Policy `json:",omitempty"`
+	Check  *Check              `json:",omitempty"`
 }
 
 // Encode returns the content of the side file.
@@ -84,17 +84,6 @@ func Of(p *graph.Program) (s Spec, ok bool) {
 	}
 	err := json.Unmarshal(p.Files[p.Args[1]], &s)
 	return s, err == nil
-}
-
-// KeepAccess gives the next version of a materialized table's job the Access of the old one, which no client knows.
-func KeepAccess(next, old *graph.Program) (err error) {
-	was, _ := Of(old)
-	spec, isSQL := Of(next)
-	if isSQL && was.Script.Facts[MaintainsFact] != "" {
-		spec.Access = was.Access
-		next.Files[next.Args[1]], err = spec.Encode()
-	}
-	return err
 }
 
 // RefillOf returns the plan of a program that was made for a refill, or nil.
@@ -117,19 +106,6 @@ type Command struct {
 	Job              string // its ID
 	Savepoint, Drain bool
 	SavepointDir     string // "": that of the job or the cluster
-
-	Table    string // that is dropped
-	IfExists bool
-	Create   *Materialized `json:",omitempty"`
-}
-
-// Materialized is the definition of a materialized table with its job.
-type Materialized struct {
-	Table       catalog.Table
-	OrAlter     bool
-	Replaces    string // the digest of the definition from which the client has refilled the job, or ""
-	Job         Spec
-	JobSettings map[string]string // those that are not for the planner
 }
 
 // CommandKind is the key words of a Command.
@@ -141,7 +117,5 @@ const (
 	ShowTopics CommandKind = "SHOW TOPICS"
 	StopJob    CommandKind = "STOP JOB"
 
-	CreateMaterialized CommandKind = "CREATE MATERIALIZED TABLE"
-	DropMaterialized   CommandKind = "DROP MATERIALIZED TABLE"
-	ShowMaterialized   CommandKind = "SHOW MATERIALIZED TABLES"
+	ShowMaterialized CommandKind = "SHOW MATERIALIZED TABLES"
 )

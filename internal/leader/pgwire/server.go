@@ -194,6 +194,7 @@ func (c *conn) start(ctx context.Context, socket net.Conn, end func()) error {
 	defer c.session.Close()
 	defer c.closePortals()
 	c.session.Pin()
+	c.session.UseCluster()
 	slow.Stop()
 	c.watching.Go(func() {
 		select {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-const databaseName = "default_catalog"
+const databaseName = "cluster"
 
 // The states of a transaction.
 const (

@@ -189,6 +189,11 @@ func (o *Operation) start(statement Statement) (rows []byte, err error) {
 	o.result.Updating = a.Updating
 	o.warn(append(o.s.unreported, a.Warnings()...))
 	o.s.unreported = nil
+	if a.Change != nil {
+		if err := sqlcluster.Change(o.ctx, g.cfg.Client, *a.Change, func(w string) { o.warn([]string{w}) }); err != nil {
+			return nil, &Mistake{err.Error()}
+		}
+	}
 	switch {
 	case a.Command != nil:
 		var columns []string

@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/flink-go/flink-go/internal/client/tablereader"
+	"github.com/flink-go/flink-go/internal/control/sqljob"
 )
 
 // Protocol serves sessions to the clients of a listener, which it closes. It returns when ctx and they have ended.
@@ -40,4 +41,11 @@ func (s *Session) Pin() {
 		s.expiry.Stop()
 		s.expiry = nil
 	}
+}
+
+// UseCluster makes a new session begin in the cluster's catalog, where its tables and views outlast it.
+func (s *Session) UseCluster() {
+	s.g.mu.Lock()
+	defer s.g.mu.Unlock()
+	s.script.Definitions = sqljob.UseCluster
 }

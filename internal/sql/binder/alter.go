@@ -89,7 +89,7 @@ func (b *Binder) AlterView(at syntax.Pos, a *syntax.AlterView) (err error) {
 	if a.Query == nil {
 		v.Name = newName(a.Name, a.NewName)
 		renamed := *old
-		renamed.view = &v
+		renamed.view, renamed.stored = &v, nil
 		must(b.catalog.add(v.Name, v.Temporary, false, &renamed))(at)
 		delete(db, key)
 		return nil
@@ -97,7 +97,9 @@ func (b *Binder) AlterView(at syntax.Pos, a *syntax.AlterView) (err error) {
 	v.Pos, v.Query, v.Text, v.Columns = at, a.Query, a.Text, nil
 	altered := &object{view: &v, database: b.database, expansion: b.settings.Expansion}
 	// A trial shows whether the new query binds, and whether it reads the view itself.
-	New(b.catalog.assuming(a.Name, altered), b.settings).view(&v)
+	if !b.settings.Replays {
+		New(b.catalog.assuming(a.Name, altered), b.settings).view(&v)
+	}
 	db[key] = altered
 	return nil
 }

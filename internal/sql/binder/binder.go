@@ -29,22 +29,27 @@ type Settings struct {
 	FileTable func(*syntax.From) (*syntax.CreateTable, error)
 	// Topic, if not nil, returns the schema of a topic of Job Pipeline, or ErrNoTopic.
 	Topic func(name string) (string, error)
+	// Uses, if not nil, gets each name of the Store that a query uses, with the stored view that does so, or "".
+	Uses func(name, by string)
+	// Replays says that the statement was checked before. What a view reads may have changed since.
+	Replays bool
 }
 
 // Binder binds the statements of one job, which share their sources. Inside it, a mistake is a panic with a
 // *syntax.Error, which the exported methods recover.
 type Binder struct {
-	topics   map[string]*object // that were read without a definition
+	topics   map[string]*object // that were read without a definition of the session
 	catalog  *Catalog
 	settings Settings
 	sources  map[sourceKey]*logical.Node
 
-	database  string
-	with      *commonTable // the innermost
-	enclosing *scope       // of the subquery that is being bound, for messages
-	stateTTLs stateTTLs    // of the innermost SELECT
-	queries   int
-	depth     int
+	database   string
+	storedView string       // that is being expanded
+	with       *commonTable // the innermost
+	enclosing  *scope       // of the subquery that is being bound, for messages
+	stateTTLs  stateTTLs    // of the innermost SELECT
+	queries    int
+	depth      int
 
 	nesting      int // of expressions
 	parts, steps int // see spend
@@ -55,7 +60,9 @@ type Binder struct {
 
 // New returns a Binder for one job.
 func New(c *Catalog, s Settings) *Binder {
-	return &Binder{catalog: c, settings: s, sources: map[sourceKey]*logical.Node{}, database: c.current}
+	return &Binder{
+		catalog: c, settings: s, sources: map[sourceKey]*logical.Node{}, topics: map[string]*object{}, database: c.current,
+	}
 }
 
 func recovered(err *error) {
@@ -126,7 +133,9 @@ func (b *Binder) optimize(n *logical.Node, appliesChanges bool, suits func(*logi
 // CreateView runs CREATE VIEW.
 func (b *Binder) CreateView(v *syntax.CreateView) (err error) {
 	defer recovered(&err)
-	b.view(v)
+	if !b.settings.Replays {
+		b.view(v)
+	}
 	_, err = b.catalog.add(v.Name, v.Temporary, v.IfNotExists, &object{
 		view: v, database: b.database, expansion: b.settings.Expansion,
 	})

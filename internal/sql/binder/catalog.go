@@ -24,6 +24,7 @@ const (
 // Catalog holds the databases, tables and views that a script has created.
 type Catalog struct {
 	Connectors connect.Customs
+	Store      Store // nil if the cluster has no tables, or there is none
 	current    string
 	databases  map[string]map[objectKey]*object
 	functions  map[string]declaredFunction // by their names in upper case
@@ -40,16 +41,14 @@ type assumption struct {
 // assuming returns a view of c in which a valid path means o.
 func (c *Catalog) assuming(path []string, o *object) *Catalog {
 	view := *c
-	view.assumed = assumption{databaseOf(path, c.current), path[len(path)-1], o}
+	view.assumed = assumption{c.databaseOf(path, c.current), path[len(path)-1], o}
 	return &view
 }
 
-// databaseOf returns the database of a valid path to a table or view.
-func databaseOf(path []string, otherwise string) string {
-	if len(path) < 2 {
-		return otherwise
-	}
-	return path[len(path)-2]
+// databaseOf returns the key of the database of a valid path to a table or view.
+func (c *Catalog) databaseOf(path []string, otherwise string) string {
+	key, _ := c.databaseKey(path[:len(path)-1], otherwise)
+	return key
 }
 
 // objectKey is unique in a database. A temporary object hides a permanent one of its name.
@@ -67,7 +66,8 @@ type object struct {
 
 	expansion Expansion // of the * in a view, as it was when the view was created
 
-	materialized bool // the table is the topic of a materialized table
+	materialized bool    // the table is the topic of a materialized table
+	stored       *Stored // nil unless it is as the Store has it
 }
 
 func (o *object) kind() string {
@@ -88,15 +88,39 @@ func (o *object) isTemporary() bool {
 func NewCatalog() *Catalog {
 	return &Catalog{
 		Connectors: connect.Customs{}, current: defaultDatabase, functions: map[string]declaredFunction{},
-		databases: map[string]map[objectKey]*object{defaultDatabase: {}}, models: map[modelKey]*catalogModel{},
+		databases: map[string]map[objectKey]*object{defaultDatabase: {}, clusterDatabase: {}},
+		models:    map[modelKey]*catalogModel{},
 	}
 }
 
 // CurrentDatabase is the database of names that have none.
-func (c *Catalog) CurrentDatabase() string { return c.current }
+func (c *Catalog) CurrentDatabase() string {
+	if c.current == clusterDatabase {
+		return defaultDatabase
+	}
+	return c.current
+}
 
-// Databases lists the databases.
-func (c *Catalog) Databases() []string { return slices.Sorted(maps.Keys(c.databases)) }
+// CurrentCatalog is the catalog of names that have none.
+func (c *Catalog) CurrentCatalog() string {
+	if c.current == clusterDatabase {
+		return ClusterCatalog
+	}
+	return CatalogName
+}
+
+// Databases lists the databases of a catalog.
+func (c *Catalog) Databases(catalog string) ([]string, error) {
+	switch catalog {
+	case ClusterCatalog:
+		return []string{defaultDatabase}, nil
+	case CatalogName:
+		names := slices.Sorted(maps.Keys(c.databases))
+		return slices.DeleteFunc(names, func(name string) bool { return name == clusterDatabase }), nil
+	default:
+		return nil, unknown("catalog", catalog, []string{CatalogName, ClusterCatalog})
+	}
+}
 
 // unknown is the error for a name that is none of the known ones.
 func unknown(what, name string, known []string) error {
@@ -114,43 +138,55 @@ func unknown(what, name string, known []string) error {
 	}
 }
 
-// databaseName checks the catalog of a path to a database, and returns the rest.
-func databaseName(path []string) (string, error) {
-	switch {
-	case len(path) == 0:
-		return "", nil
+// databaseKey returns the key of a database, which need not exist. current is the key that an empty path means.
+func (c *Catalog) databaseKey(path []string, current string) (string, error) {
+	if current == storedDatabase {
+		current = clusterDatabase
+	}
+	if len(path) == 0 {
+		return current, nil
+	}
+	name := path[len(path)-1]
+	switch inCluster := len(path) == 1 && current == clusterDatabase || len(path) == 2 && path[0] == ClusterCatalog; {
 	case len(path) > 2:
 		return "", fmt.Errorf("%s has too many parts: a name is at most catalog.database.table", strings.Join(path, "."))
+	case inCluster && name == defaultDatabase:
+		return clusterDatabase, nil
+	case len(path) == 1 && name == ClusterCatalog && (inCluster || c.databases[name] == nil): // as in cluster.orders
+		return clusterDatabase, nil
+	case inCluster:
+		return "", fmt.Errorf("the catalog %s has only the database %s, not %s", ClusterCatalog, defaultDatabase, name)
 	case len(path) == 2 && path[0] != CatalogName:
-		return "", unknown("catalog", path[0], []string{CatalogName})
+		return "", unknown("catalog", path[0], []string{CatalogName, ClusterCatalog})
 	default:
-		return path[len(path)-1], nil
+		return name, nil
 	}
 }
 
-func (c *Catalog) database(path []string, otherwise string) (map[objectKey]*object, error) {
-	name, err := databaseName(path)
-	if err != nil {
-		return nil, err
+func (c *Catalog) database(path []string, current string) (map[objectKey]*object, error) {
+	key, err := c.databaseKey(path, current)
+	if err == nil && c.databases[key] == nil {
+		names, _ := c.Databases(CatalogName) // That catalog exists.
+		err = unknown("database", key, names)
 	}
-	db := c.databases[cmp.Or(name, otherwise)]
-	if db == nil {
-		return nil, unknown("database", cmp.Or(name, otherwise), c.Databases())
-	}
-	return db, nil
+	return c.databases[key], err
 }
 
 // lookUp returns a table or view, or nil. Unlike find, it spends no time on suggestions.
 func (c *Catalog) lookUp(path []string, database string) *object {
-	in, err := databaseName(path[:len(path)-1])
-	db, name := c.databases[cmp.Or(in, database)], path[len(path)-1]
-	switch {
+	in, err := c.databaseKey(path[:len(path)-1], database)
+	db, name := c.databases[in], path[len(path)-1]
+	switch o := cmp.Or(db[objectKey{name, true}], db[objectKey{name, false}]); {
 	case err != nil || db == nil:
 		return nil
-	case c.assumed.name == name && c.assumed.database == databaseOf(path, database):
+	case database == storedDatabase:
+		return c.stored(name)
+	case c.assumed.name == name && c.assumed.database == in:
 		return c.assumed.object
+	case o == nil && in == clusterDatabase:
+		return c.stored(name)
 	default:
-		return cmp.Or(db[objectKey{name, true}], db[objectKey{name, false}])
+		return o
 	}
 }
 
@@ -163,8 +199,14 @@ func (c *Catalog) find(path []string, database string, others ...string) (*objec
 	if err != nil {
 		return nil, err
 	}
+	if len(path) == 1 && c.stored(path[0]) != nil {
+		return nil, fmt.Errorf("%s is in the catalog %s: write %[2]s.%[1]s", path[0], ClusterCatalog)
+	}
 	for key := range db {
 		others = append(others, key.name)
+	}
+	if len(path) == 1 || c.InCluster(path) {
+		others = append(others, c.storedNames(false)...)
 	}
 	slices.Sort(others)
 	return nil, unknown("table", path[len(path)-1], others)
@@ -179,10 +221,11 @@ func (c *Catalog) Size() int {
 	return size
 }
 
-// databaseOf returns the database that holds a table, as connect.Table names it.
-func (c *Catalog) databaseOf(t *syntax.CreateTable) string {
+// holderOf returns the database that holds a table, as connect.Table names it.
+func (c *Catalog) holderOf(t *syntax.CreateTable) string {
 	for name, db := range c.databases {
-		if o := db[objectKey{t.Name[len(t.Name)-1], t.Temporary}]; o != nil && o.table == t && name != defaultDatabase {
+		o := db[objectKey{t.Name[len(t.Name)-1], t.Temporary}]
+		if o != nil && o.table == t && name != defaultDatabase && name != clusterDatabase {
 			return name
 		}
 	}
@@ -207,10 +250,14 @@ func (c *Catalog) add(path []string, temporary, ifNotExists bool, o *object) (ad
 	}
 }
 
-// Objects lists the views of a database, and unless viewsOnly is set, its tables.
+// Objects lists the views of a database, and unless viewsOnly is set, its tables. The current database also shows
+// those of the cluster.
 func (c *Catalog) Objects(database []string, viewsOnly bool) ([]string, error) {
 	db, err := c.database(database, c.current)
 	var names []string
+	if key, _ := c.databaseKey(database, c.current); database == nil || key == clusterDatabase {
+		names = c.storedNames(viewsOnly)
+	}
 	for key, o := range db {
 		if o.view != nil || !viewsOnly {
 			names = append(names, key.name)
@@ -222,14 +269,17 @@ func (c *Catalog) Objects(database []string, viewsOnly bool) ([]string, error) {
 
 // CreateDatabase runs CREATE DATABASE.
 func (c *Catalog) CreateDatabase(s *syntax.CreateDatabase) error {
-	name, err := databaseName(s.Name)
+	name, err := c.databaseKey(s.Name, c.current)
+	if len(s.Name) == 1 && s.Name[0] == ClusterCatalog && c.current != clusterDatabase {
+		name = ClusterCatalog // It then hides the short name of the catalog.
+	}
 	switch {
 	case err != nil:
 		return err
 	case c.databases[name] == nil:
 		c.databases[name] = map[objectKey]*object{}
 	case !s.IfNotExists:
-		return fmt.Errorf("database %s exists already", name)
+		return fmt.Errorf("database %s exists already", s.Name[len(s.Name)-1])
 	}
 	return nil
 }
@@ -240,10 +290,10 @@ func (c *Catalog) Use(s *syntax.Use) error {
 	if s.Catalog {
 		path = append(slices.Clone(path), defaultDatabase)
 	}
-	if _, err := c.database(path, ""); err != nil {
+	if _, err := c.database(path, c.current); err != nil {
 		return err
 	}
-	c.current = path[len(path)-1]
+	c.current, _ = c.databaseKey(path, c.current) // It was just found.
 	return nil
 }
 
@@ -278,13 +328,15 @@ func (c *Catalog) Drop(s *syntax.Drop) error {
 }
 
 func (c *Catalog) dropDatabase(s *syntax.Drop) error {
-	name := s.Name[len(s.Name)-1]
+	name, _ := c.databaseKey(s.Name, c.current) // The switch has the same error.
 	if s.IfExists && c.databases[name] == nil {
 		return nil
 	}
-	switch db, err := c.database(s.Name, ""); {
+	switch db, err := c.database(s.Name, c.current); {
 	case err != nil:
 		return unless(s.IfExists, err)
+	case name == clusterDatabase:
+		return unless(s.IfExists, fmt.Errorf("the database of the catalog %s cannot be dropped", ClusterCatalog))
 	case name == c.current:
 		return fmt.Errorf("database %s is in use: USE another one first", name)
 	case (len(db) > 0 || c.hasModels(name)) && !s.Cascade:

@@ -173,7 +173,7 @@ func (s *scope) function(e *syntax.Expr) *expr.Expr {
 	case isGroupingFunction(e):
 		fail(e.Pos, "%s needs a matching GROUP BY", name)
 	case name == "CURRENT_DATABASE" && len(e.Args) == 0:
-		return s.converted(e.Pos, expr.Text(s.catalog.current), types.String())
+		return s.converted(e.Pos, expr.Text(s.catalog.CurrentDatabase()), types.String())
 	case name == "CASE OF":
 		return s.simpleCase(e)
 	case name == "BETWEEN" || name == "BETWEEN SYMMETRIC":

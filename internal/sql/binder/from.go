@@ -77,7 +77,7 @@ func (b *Binder) fromName(f *syntax.From, outer *correlation) *scope {
 	case t == nil:
 		s := b.scopeOf(renamed(f.Pos, b.namedTable(f), 0, f.Columns), name)
 		for i := range s.columns {
-			s.columns[i].database = databaseOf(f.Table, b.database)
+			s.columns[i].database = b.catalog.databaseOf(f.Table, b.database)
 		}
 		return b.hideFromStar(f, s).correlated(outer)
 	case f.Options != nil:
@@ -89,7 +89,7 @@ func (b *Binder) fromName(f *syntax.From, outer *correlation) *scope {
 }
 
 func (b *Binder) namedTable(f *syntax.From) *logical.Node {
-	o := b.catalog.lookUp(f.Table, b.database)
+	o := b.resolve(f.Table)
 	if o == nil {
 		o = b.find(f.Pos, f.Table, b.with.names()...)
 	}
@@ -103,6 +103,10 @@ func (b *Binder) namedTable(f *syntax.From) *logical.Node {
 	}
 	defer func(database string, with *commonTable) { b.database, b.with = database, with }(b.database, b.with)
 	b.database, b.with = o.database, nil
+	if o.stored != nil {
+		defer func(outer string) { b.storedView = outer }(b.storedView)
+		b.storedView = o.view.Name[0]
+	}
 	defer b.expandAs(o.expansion)()
 	return b.view(o.view)
 }

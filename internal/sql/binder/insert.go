@@ -15,7 +15,7 @@ import (
 func (b *Binder) Insert(s *syntax.Insert) (_ *logical.Node, _ *connect.Table, _ *connect.Sink, err error) {
 	defer recovered(&err)
 	at := s.Target.Pos
-	t := must(b.catalog.find(s.Target.Table, b.database))(at).table
+	t := b.target(at, s.Target.Table)
 	if t == nil {
 		fail(at, "INSERT needs a table, not a view")
 	}
@@ -48,7 +48,7 @@ func (b *Binder) Insert(s *syntax.Insert) (_ *logical.Node, _ *connect.Table, _ 
 // Sink returns a table that the job writes apart from its INSERT statements.
 func (b *Binder) Sink(at syntax.Pos, name []string) (_ *connect.Table, _ *connect.Sink, err error) {
 	defer recovered(&err)
-	t := must(b.catalog.find(name, b.database))(at).table
+	t := b.target(at, name)
 	if t == nil {
 		fail(at, "%s is a view, which cannot be written", strings.Join(name, "."))
 	}

@@ -1,7 +1,6 @@
 package binder
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,14 +26,22 @@ type catalogModel struct {
 
 func (c *Catalog) modelKey(path []string, database string, temporary bool) (modelKey, error) {
 	_, err := c.database(path[:len(path)-1], database)
-	return modelKey{databaseOf(path, database), objectKey{path[len(path)-1], temporary}}, err
+	return modelKey{c.modelDatabase(path[:len(path)-1], database), objectKey{path[len(path)-1], temporary}}, err
+}
+
+// modelDatabase returns the database of the session that has some models. The cluster stores none.
+func (c *Catalog) modelDatabase(path []string, current string) string {
+	if key, _ := c.databaseKey(path, current); key != clusterDatabase {
+		return key
+	}
+	return defaultDatabase
 }
 
 func (c *Catalog) findModel(path []string, database string) (modelKey, error) {
 	key, err := c.modelKey(path, database, true)
 	key.temporary = c.models[key] != nil
 	if err == nil && c.models[key] == nil {
-		names, _ := c.Models([]string{key.database})
+		names, _ := c.Models([]string{CatalogName, key.database})
 		err = unknown("model", key.name, names)
 	}
 	return key, err
@@ -42,10 +49,9 @@ func (c *Catalog) findModel(path []string, database string) (modelKey, error) {
 
 // Models lists the models of a database.
 func (c *Catalog) Models(database []string) (names []string, err error) {
-	name, _ := databaseName(database) // The next line has the same error.
 	_, err = c.database(database, c.current)
 	for key := range c.models {
-		if key.database == cmp.Or(name, c.current) {
+		if key.database == c.modelDatabase(database, c.current) {
 			names = append(names, key.name)
 		}
 	}
@@ -105,7 +111,7 @@ func (c *Catalog) dropModel(s *syntax.Drop) error {
 }
 
 func (c *Catalog) hasModels(database string) bool {
-	names, _ := c.Models([]string{database})
+	names, _ := c.Models([]string{CatalogName, database})
 	return len(names) > 0
 }
 
@@ -126,15 +132,15 @@ func (c *Catalog) Model(path []string) (*syntax.CreateModel, error) {
 func ModelDefinition(m *syntax.CreateModel) string {
 	columns := func(all []syntax.Column) string {
 		return strings.Join(mapped(all, func(c syntax.Column) string {
-			return columnDefinition(c) + commentClause(c.Comment)
+			return columnDefinition(c) + commentClause(c.Comment, syntax.MaskSecrets)
 		}), ", ")
 	}
 	text := "CREATE MODEL "
 	if m.Temporary {
 		text = "CREATE TEMPORARY MODEL "
 	}
-	return text + strings.Join(mapped(m.Name, quotedName), ".") + "\nINPUT (" + columns(m.Inputs) + ")\nOUTPUT (" +
-		columns(m.Outputs) + ")" + commentClause(m.Comment) + withClause(m.Options)
+	return text + quotedPath(m.Name) + "\nINPUT (" + columns(m.Inputs) + ")\nOUTPUT (" +
+		columns(m.Outputs) + ")" + commentClause(m.Comment, syntax.MaskSecrets) + withClause(m.Options, syntax.MaskSecrets)
 }
 
 // openModel checks the options of the model that an argument names.

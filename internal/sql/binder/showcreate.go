@@ -11,13 +11,25 @@ func (b *Binder) ShowCreateTable(at syntax.Pos, path []string) (_ string, err er
 	defer recovered(&err)
 	o := b.find(at, path)
 	if o.view != nil {
-		return viewDefinition(o.view), nil
+		return o.definition(o.view.Name, syntax.MaskSecrets), nil
+	}
+	return o.definition(o.table.Name, syntax.MaskSecrets), nil
+}
+
+func verbatim(text string) string { return text }
+
+// definition returns the statement that creates the object under a name. mask gets the parts that may have secrets.
+func (o *object) definition(path []string, mask func(string) string) string {
+	if o.view != nil {
+		return viewDefinition(o.view, path, mask)
 	}
 	t := o.table
 	names := func(columns []*syntax.Expr) string {
 		return strings.Join(mapped(columns, func(c *syntax.Expr) string { return quotedName(c.Path[0]) }), ", ")
 	}
-	elements := mapped(t.Columns, func(c syntax.Column) string { return columnDefinition(c) + commentClause(c.Comment) })
+	elements := mapped(t.Columns, func(c syntax.Column) string {
+		return columnDefinition(c) + commentClause(c.Comment, mask)
+	})
 	if w := t.Watermark; w != nil {
 		elements = append(elements, "WATERMARK FOR "+quotedName(w.Column.Path[0])+" AS "+w.Text)
 	}
@@ -28,44 +40,46 @@ func (b *Binder) ShowCreateTable(at syntax.Pos, path []string) (_ string, err er
 	if t.Temporary {
 		text = "CREATE TEMPORARY TABLE "
 	}
-	text += strings.Join(mapped(t.Name, quotedName), ".") + " (\n  " + strings.Join(elements, ",\n  ") + "\n)"
-	text += commentClause(t.Comment)
+	text += quotedPath(path) + " (\n  " + strings.Join(elements, ",\n  ") + "\n)"
+	text += commentClause(t.Comment, mask)
 	if t.PartitionedBy != nil {
 		text += " PARTITIONED BY (" + names(t.PartitionedBy) + ")"
 	}
-	return text + withClause(t.Options), nil
+	return text + withClause(t.Options, mask)
 }
 
-func withClause(all []syntax.Option) string {
+func withClause(all []syntax.Option, mask func(string) string) string {
 	if all == nil {
 		return ""
 	}
 	options := mapped(all, func(o syntax.Option) string {
-		return syntax.MaskSecrets(syntax.Quote(o.Key) + " = " + syntax.Quote(o.Value))
+		return mask(syntax.Quote(o.Key) + " = " + syntax.Quote(o.Value))
 	})
 	return " WITH (\n  " + strings.Join(options, ",\n  ") + "\n)"
 }
 
-func viewDefinition(v *syntax.CreateView) string {
+func viewDefinition(v *syntax.CreateView, path []string, mask func(string) string) string {
 	text := "CREATE VIEW "
 	if v.Temporary {
 		text = "CREATE TEMPORARY VIEW "
 	}
-	text += strings.Join(mapped(v.Name, quotedName), ".")
+	text += quotedPath(path)
 	if v.Columns != nil {
 		text += " (" + strings.Join(mapped(v.Columns, quotedName), ", ") + ")"
 	}
-	return text + commentClause(v.Comment) + " AS\n" + syntax.MaskSecrets(v.Text)
+	return text + commentClause(v.Comment, mask) + " AS\n" + mask(v.Text)
 }
 
-func commentClause(comment string) string {
+func commentClause(comment string, mask func(string) string) string {
 	if comment == "" {
 		return ""
 	}
-	return " COMMENT " + syntax.MaskSecrets(syntax.Quote(comment))
+	return " COMMENT " + mask(syntax.Quote(comment))
 }
 
 func quotedName(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
+
+func quotedPath(path []string) string { return strings.Join(mapped(path, quotedName), ".") }
 
 func columnDefinition(c syntax.Column) string {
 	if c.Computed != nil {
@@ -73,7 +87,10 @@ func columnDefinition(c syntax.Column) string {
 	}
 	text := quotedName(c.Name) + " " + c.Type.String()
 	if c.Metadata != "" {
-		text += " METADATA FROM " + syntax.Quote(c.Metadata)
+		text += " METADATA"
+		if c.Aliased || c.Metadata != c.Name {
+			text += " FROM " + syntax.Quote(c.Metadata)
+		}
 	}
 	if c.Virtual {
 		text += " VIRTUAL"

@@ -125,7 +125,7 @@ func (b *Binder) connectorTable(t *syntax.CreateTable, hints []syntax.Option, re
 	b.spend(t.Pos, len(b.catalog.databases)+len(t.Options)*stepsPerPart+keys*len(t.Columns)/namesPerStep)
 	table := &connect.Table{
 		Name: t.Name[len(t.Name)-1], Options: map[string]string{}, Zone: b.settings.Zone, BatchRows: b.settings.BatchRows,
-		Database: b.catalog.databaseOf(t), Customs: b.catalog.Connectors, At: t.Pos, OptionsAt: map[string]syntax.Pos{},
+		Database: b.catalog.holderOf(t), Customs: b.catalog.Connectors, At: t.Pos, OptionsAt: map[string]syntax.Pos{},
 	}
 	for _, o := range slices.Concat(t.Options, hints) {
 		table.Options[o.Key], table.OptionsAt[o.Key] = o.Value, o.Pos
@@ -187,7 +187,7 @@ func (b *Binder) scan(f *syntax.From, t *syntax.CreateTable) *logical.Node {
 	key := sourceKey{t, string(hints), f.Retry}
 	if b.sources[key] == nil {
 		table := b.connectorTable(t, f.Options, true)
-		t, table.Retry = b.chooseScan(t, table.Options), f.Retry
+		t, table.Retry = b.chooseScan(f.Pos, t, table.Options), f.Retry
 		opened, err := connect.OpenSource(table, logical.Range(0, len(table.Columns)))
 		checkOptions(f.Pos, t, f.Options, err)
 		b.warn(t.Pos, opened.Warnings)

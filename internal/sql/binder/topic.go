@@ -17,26 +17,30 @@ var ErrNoTopic = errors.New("no running job publishes it")
 
 // find returns a table or view, or else the topic of that name as a table. others are further names to suggest.
 func (b *Binder) find(at syntax.Pos, path []string, others ...string) *object {
-	o, unknown := b.catalog.find(path, b.database, others...)
-	if unknown == nil || len(path) != 1 {
-		return must(o, unknown)(at)
+	if o := b.resolve(path); o != nil {
+		return o
+	}
+	_, unknown := b.catalog.find(path, b.database, others...)
+	if len(path) != 1 {
+		check(at, unknown)
 	}
 	if b.topics[path[0]] == nil {
-		t := &syntax.CreateTable{Pos: at, Name: path, Options: []syntax.Option{
-			{Pos: at, Key: "connector", Value: "netty"}, {Pos: at, Key: "topic", Value: path[0]},
-		}}
+		t := topicTable(at, path[0], path[0])
 		materialized, err := b.defineByTopic(t)
 		if errors.Is(err, ErrNoTopic) {
 			check(at, unknown)
 		} else if err != nil {
 			fail(at, "%w; as a topic: %w", unknown, err)
 		}
-		if b.topics == nil {
-			b.topics = map[string]*object{}
-		}
 		b.topics[path[0]] = &object{table: t, materialized: materialized}
 	}
 	return b.topics[path[0]]
+}
+
+func topicTable(at syntax.Pos, name, topic string) *syntax.CreateTable {
+	return &syntax.CreateTable{Pos: at, Name: []string{name}, Options: []syntax.Option{
+		{Pos: at, Key: "connector", Value: "netty"}, {Pos: at, Key: "topic", Value: topic},
+	}}
 }
 
 func optionOf(t *syntax.CreateTable, key string) (value string) {
@@ -50,7 +54,7 @@ func optionOf(t *syntax.CreateTable, key string) (value string) {
 
 // completeByTopic gives a table of the connector netty that has no stored columns those of its topic.
 func (b *Binder) completeByTopic(t *syntax.CreateTable) {
-	if optionOf(t, "connector") != "netty" || optionOf(t, "topic") == "" ||
+	if !strings.EqualFold(optionOf(t, "connector"), "netty") || optionOf(t, "topic") == "" ||
 		slices.ContainsFunc(t.Columns, func(c syntax.Column) bool { return c.Computed == nil }) {
 		return
 	}
@@ -85,31 +89,40 @@ func (b *Binder) defineByTopic(t *syntax.CreateTable) (materialized bool, _ erro
 		columns = append(columns, syntax.Column{Pos: t.Pos, Name: name, Type: c.Type})
 	}
 	t.Columns = append(columns, t.Columns...)
-	column := func(name string) *syntax.Expr {
-		return &syntax.Expr{Kind: syntax.Name, Pos: t.Pos, Path: []string{name}}
-	}
 	if published := schema.Table; published != nil {
 		materialized = published.Materialized
-		if t.PrimaryKey == nil && published.Key != nil {
-			t.PrimaryKey = mapped(published.Key, column)
-		}
-		if t.Watermark == nil && published.EventTime != "" {
-			t.Watermark = &syntax.Watermark{Column: column(published.EventTime), Text: sourceWatermark + "()",
-				Expr: &syntax.Expr{Kind: syntax.Call, Pos: t.Pos, Text: sourceWatermark}}
-		}
+		follow(t, published.Key, published.EventTime)
 	}
 	return materialized, schema.CheckKey(mapped(t.PrimaryKey, func(c *syntax.Expr) string { return c.Path[0] }))
 }
 
+// follow gives a table the key and the event time of its publisher, unless it has its own.
+func follow(t *syntax.CreateTable, key []string, eventTime string) {
+	column := func(name string) *syntax.Expr {
+		return &syntax.Expr{Kind: syntax.Name, Pos: t.Pos, Path: []string{name}}
+	}
+	if t.PrimaryKey == nil && key != nil {
+		t.PrimaryKey = mapped(key, column)
+	}
+	if t.Watermark == nil && eventTime != "" {
+		t.Watermark = &syntax.Watermark{Column: column(eventTime), Text: sourceWatermark + "()",
+			Expr: &syntax.Expr{Kind: syntax.Call, Pos: t.Pos, Text: sourceWatermark}}
+	}
+}
+
 // chooseScan sets the options that materialized tables imply for a source, unless it has its own. It returns the
 // definition by which the source is read.
-func (b *Binder) chooseScan(t *syntax.CreateTable, options map[string]string) *syntax.CreateTable {
+func (b *Binder) chooseScan(at syntax.Pos, t *syntax.CreateTable, options map[string]string) *syntax.CreateTable {
 	imply := func(key, value string) { options[key] = cmp.Or(options[key], value) }
-	if b.settings.Materializes && options["connector"] == "postgres-cdc" {
+	if b.settings.Materializes && strings.EqualFold(options["connector"], "postgres-cdc") {
 		imply("scan.snapshot.atomic", "true")
 	}
 	if o := b.topics[t.Name[0]]; b.forClient && o != nil && o.table == t && o.materialized {
 		imply("scan.mode", "snapshot")
+		if o.stored != nil && o.stored.Halted != "" {
+			fail(at, "materialized table %s %s, and only its job has its rows: see SHOW MATERIALIZED TABLES, and RESUME it",
+				t.Name[0], o.stored.Halted)
+		}
 	}
 	if !strings.EqualFold(options["scan.mode"], "snapshot") || !followsSource(t) {
 		return t

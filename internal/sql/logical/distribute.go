@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/connect"
@@ -245,8 +246,9 @@ func pruneScans(n *Node, used fieldUse, equal map[scanKey]*Source) {
 		return
 	}
 	options := scan.Source.Table.Options
-	looksUp := options["connector"] == "netty" && options["scan.mode"] == "snapshot" // a key, if the bounds give one
-	if options["connector"] != "filesystem" && !looksUp {
+	// A snapshot looks up a key, if the bounds give one.
+	looksUp := strings.EqualFold(options["connector"], "netty") && strings.EqualFold(options["scan.mode"], "snapshot")
+	if !strings.EqualFold(options["connector"], "filesystem") && !looksUp {
 		return
 	}
 	source, table := *scan.Source, *scan.Source.Table

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/results"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
@@ -16,6 +17,9 @@ import (
 // answer plans a script as it is, and also returns its plan.
 func answer(q sqljob.Question) (a sqljob.Answer, j *Job, p *Plan) {
 	script := q.Script
+	if q.Catalog != nil {
+		script.Catalog = func() (*catalog.Catalog, error) { return q.Catalog, nil }
+	}
 	if q.At != nil {
 		script = pick(script, sqljob.ByteOffset(string(script.Text), *q.At), q.Explain)
 	}
@@ -99,7 +103,7 @@ func (p *Plan) describeAction(a *sqljob.Answer) (*Job, error) {
 			"INSERT statements into a statement set")
 	}
 	only := p.actions[0]
-	a.Command = only.command
+	a.Command, a.Change = only.command, only.change
 	if only.job != nil {
 		spec := only.job.Spec()
 		a.Job = &spec
@@ -124,7 +128,7 @@ func (p *Plan) describeAction(a *sqljob.Answer) (*Job, error) {
 		}
 	}
 	switch p.statements[len(p.statements)-1].Body.(type) {
-	case *syntax.Explain, *syntax.ShowCreateTable, *syntax.ShowCreateModel:
+	case *syntax.Explain, *syntax.ShowCreateTable, *syntax.ShowCreateModel, *syntax.ShowCreateMaterializedTable:
 		// Flink's clients expect the whole text in one value
 		a.Columns, a.Rows = sqljob.TextColumns("result"), [][]string{{strings.Join(slices.Concat(a.Rows...), "\n")}}
 	}

@@ -2,8 +2,6 @@ package session
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,39 +12,181 @@ import (
 	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/binder"
-	"github.com/flink-go/flink-go/internal/sql/connect/topicrecord"
 	"github.com/flink-go/flink-go/internal/sql/exec"
 	"github.com/flink-go/flink-go/internal/sql/physical"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
-	"github.com/flink-go/flink-go/internal/sql/types"
 )
 
-// createMaterialized plans the job of a table, and replaces it by the command that hands it to the cluster.
+const createMaterialized = "CREATE MATERIALIZED TABLE "
+
 func (p *Plan) createMaterialized(s syntax.Statement, m *syntax.CreateMaterializedTable) error {
-	if err := p.maintain(s.Pos, m); err != nil || p.facts[sqljob.MaintainsFact] != "" {
-		return err
+	if p.facts[sqljob.MaintainsFact] != "" {
+		return p.maintain(s.Pos, m)
 	}
-	last := &p.actions[len(p.actions)-1]
-	source, j := p.sourceAt(s.Pos), last.job
-	ddl, definitions := source.Text[s.Pos-source.Start:s.End-source.Start], strings.Join(p.defined, "")
-	j.initial, j.text, j.Index = p.initial, definitions+ddl, 0
-	if j.HoldsSecret() {
-		return errors.New("a materialized table stores the definitions before it, and these seem to hold a secret: " +
-			"refer to it as ${env:NAME} or ${file:PATH}")
+	return p.change(func(c *catalog.Catalog) ([]catalog.Change, error) {
+		old := c.Find(m.Table.Name[0])
+		switch {
+		case old != nil && old.Kind != catalog.Materialized:
+			return nil, fmt.Errorf("the cluster has a %s: drop it, or use another name", old)
+		case old != nil && !m.OrAlter:
+			return nil, fmt.Errorf("%s exists already: drop it, or write CREATE OR ALTER", old)
+		}
+		return p.define(c, old, p.Next(), p.initial, excerpt{createMaterialized, m.Table.Pos, s.End})
+	})
+}
+
+// excerpt is a statement that consists of some text and a part of the script.
+type excerpt struct {
+	head     string
+	from, to syntax.Pos
+}
+
+// define returns the change that gives a table, which may be nil, a new statement after the definitions of a session.
+func (p *Plan) define(
+	c *catalog.Catalog, old *catalog.Table, session Script, settings map[string]string, e excerpt,
+) ([]catalog.Change, error) {
+	session.Name, session.Text = p.source.Name, []byte(e.head+p.source.Text[e.from:e.to])
+	m, err := p.planTable(c, session, settings, func(at syntax.Pos) syntax.Pos {
+		return e.from + max(at-syntax.Pos(len(e.head)), 0)
+	})
+	if err != nil {
+		return nil, err
 	}
-	j.Script = Script{Name: m.Table.Name[0], Text: []byte(ddl), Definitions: definitions, Facts: maps.Clone(p.facts)}
-	j.Script.Facts[sqljob.MaintainsFact] = m.Table.Name[0]
-	t, err := p.describeMaterialized(j)
+	change := catalog.Change{Action: catalog.Create, Name: m.Name, To: &m.Definition}
+	if old != nil {
+		for _, name := range m.Inputs {
+			if name == m.Name || slices.Contains(c.Upstream(name), m.Name) {
+				return nil, fmt.Errorf("%s would read itself", old)
+			}
+		}
+		change, err = m.replacing(old)
+	}
+	return []catalog.Change{change}, err
+}
+
+func findMaterialized(c *catalog.Catalog, name string) (*catalog.Table, error) {
+	switch t := c.Find(name); {
+	case t == nil:
+		return nil, fmt.Errorf("there is no materialized table %s: see SHOW MATERIALIZED TABLES", name)
+	case t.Kind != catalog.Materialized:
+		return nil, fmt.Errorf("%s is not materialized", t)
+	default:
+		return t, nil
+	}
+}
+
+func (p *Plan) alterMaterialized(s syntax.Statement, a *syntax.AlterMaterializedTable) error {
+	return p.change(func(c *catalog.Catalog) ([]catalog.Change, error) {
+		old, err := findMaterialized(c, a.Name)
+		if err != nil {
+			return nil, err
+		}
+		if a.Action != "AS" {
+			return []catalog.Change{{Action: catalog.Action(strings.ToLower(a.Action)), Name: a.Name}}, nil
+		}
+		stored, err := syntax.Parse(&syntax.Source{Text: old.DDL})
+		if err != nil {
+			return nil, fmt.Errorf("this release cannot read the definition of %s: %s", old, err.Error())
+		}
+		// The table keeps its other clauses and its settings. It also keeps the definitions of the session that has
+		// created it, if those of this one do not do.
+		e := excerpt{old.DDL[:stored[0].Body.(*syntax.CreateMaterializedTable).Query], a.Query, s.End}
+		changes, err := p.define(c, old, p.Next(), old.Job.Settings, e)
+		if _, isMistake := errors.AsType[*syntax.Error](err); isMistake {
+			earlier := Script{Definitions: old.Job.Definitions, Facts: old.Job.Facts}
+			if changes, other := p.define(c, old, earlier, old.Job.Settings, e); other == nil {
+				return changes, nil
+			}
+		}
+		return changes, err
+	})
+}
+
+func (p *Plan) dropMaterialized(d *syntax.DropMaterializedTable) error {
+	return p.change(func(c *catalog.Catalog) ([]catalog.Change, error) {
+		if d.IfExists && c.Find(d.Name) == nil {
+			return nil, nil
+		}
+		_, err := findMaterialized(c, d.Name)
+		return []catalog.Change{{Action: catalog.Drop, Name: d.Name}}, err
+	})
+}
+
+func (p *Plan) showCreateMaterialized(name string) error {
+	if p.shipped {
+		return nil
+	}
+	if p.cluster == nil {
+		return errNoCluster
+	}
+	c, err := p.cluster()
 	if err != nil {
 		return err
 	}
-	query := ddl[m.Table.Pos-s.Pos:] // from its name on, so without OR ALTER
-	t.DDL, t.Digest = ddl, fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q", definitions, query, p.initial)))
-	p.jobs--
-	*last = action{command: &sqljob.Command{Kind: sqljob.CreateMaterialized, Create: &sqljob.Materialized{
-		Table: t, OrAlter: m.OrAlter, Job: j.Spec(), JobSettings: j.RuntimeSettings(),
-	}}}
-	return nil
+	t, err := findMaterialized(c, name)
+	if err == nil {
+		p.table([]string{"result"}, slices.Collect(slices.Chunk(strings.Split(t.DDL, "\n"), 1)))
+	}
+	return err
+}
+
+// planTable plans a script that is one CREATE MATERIALIZED TABLE, apart from this one, so that the table gets only the
+// facts that it needs. inScript, unless it is nil, returns the position in this script of one in that statement.
+func (p *Plan) planTable(
+	c *catalog.Catalog, script Script, settings map[string]string, inScript func(syntax.Pos) syntax.Pos,
+) (m maintained, err error) {
+	own := p.beside(script, settings, c)
+	own.facts[sqljob.MaintainsFact] = "a materialized table"
+	own.warn = func(at syntax.Pos, text string) {
+		if at >= definitionsStart {
+			at = 0
+		}
+		if inScript != nil {
+			p.warnAt(inScript(at), text)
+		}
+	}
+	own.uses = func(name, by string) {
+		if by == "" && !own.replays {
+			m.Inputs = append(m.Inputs, name)
+		}
+	}
+	err = own.plan(script)
+	if mistake, ok := errors.AsType[*syntax.Error](err); ok && inScript != nil && mistake.Pos < definitionsStart {
+		return m, &syntax.Error{Pos: inScript(mistake.Pos), Err: mistake.Err}
+	} else if err != nil {
+		return m, own.explained(err)
+	}
+	j := own.Jobs()[0]
+	if m.outline, err = j.Outline(); err != nil {
+		return m, own.explained(err)
+	}
+	m.Kind, m.DDL, m.ReadAs, m.settings = catalog.Materialized, own.source.Text, j.readAs, inForce(j.Settings)
+	m.Job = catalog.Job{
+		Definitions: script.Definitions, Settings: inForce(own.settings), Facts: own.facts,
+		Runtime: inForce(j.RuntimeSettings()),
+	}
+	if _, err := syntax.Parse(&syntax.Source{Text: m.ReadAs}); err != nil {
+		return m, errors.New("a column of this query has a type that no table can have, such as that of NULL: CAST it")
+	}
+	text := m.Job.Definitions + m.DDL
+	for key, value := range m.Job.Settings {
+		text += ";\nSET " + syntax.Quote(key) + " = " + syntax.Quote(value)
+	}
+	if syntax.MaskSecrets(text) != text {
+		return m, errors.New("a materialized table stores its statement, and the definitions and settings of its " +
+			"session. These seem to hold a secret: " + referToSecrets)
+	}
+	return m, m.describe(c)
+}
+
+// inForce returns the settings that can have an effect on a job.
+func inForce(settings map[string]string) map[string]string {
+	settings = maps.Clone(settings)
+	maps.DeleteFunc(settings, func(key, value string) bool {
+		warning, _ := conf.CheckSetting(key, value) // The planner has checked it.
+		return warning != "" || sqljob.IsClientKey(key)
+	})
+	return settings
 }
 
 // maintain adds the job of a materialized table. The session keeps neither its table nor its settings.
@@ -67,16 +207,25 @@ func (p *planner) maintain(at syntax.Pos, m *syntax.CreateMaterializedTable) err
 	// Reads need these, whatever the session or the cluster has.
 	p.settings[conf.ExecutionCheckpointingMode.Key] = "EXACTLY_ONCE"
 	p.settings[conf.ExecutionCheckpointingUnaligned.Key] = "false"
+	// The leader starts a job that has failed or was canceled again from its last checkpoint.
+	p.settings[conf.ExecutionCheckpointingRetention.Key] = "RETAIN_ON_CANCELLATION"
 	for _, key := range conf.ExecutionCheckpointingUnaligned.Older {
 		delete(p.settings, key)
 	}
-	if !slices.ContainsFunc(t.Options, func(o syntax.Option) bool { return o.Key == "connector" }) {
-		t.Options = append(slices.Clone(t.Options),
-			syntax.Option{Pos: t.Pos, Key: "connector", Value: "netty"},
-			syntax.Option{Pos: t.Pos, Key: "topic", Value: t.Name[0]})
+	t.Options = slices.Clone(t.Options)
+	option := func(key, otherwise string) string {
+		if i := slices.IndexFunc(t.Options, func(o syntax.Option) bool { return o.Key == key }); i >= 0 {
+			return t.Options[i].Value
+		}
+		t.Options = append(t.Options, syntax.Option{Pos: t.Pos, Key: key, Value: otherwise})
+		return otherwise
 	}
-	isTopic := func(o syntax.Option) bool { return o.Key == "connector" && o.Value == "netty" }
-	if slices.ContainsFunc(t.Options, isTopic) {
+	connector, topic := strings.ToLower(option("connector", "netty")), ""
+	if t.PartitionedBy != nil && connector != "filesystem" {
+		return syntax.Errorf(t.PartitionedBy[0].Pos, "only the connector filesystem has partitions: name it in WITH")
+	}
+	if connector == "netty" {
+		topic = option("topic", t.Name[0])
 		if err := p.bind(func(b *binder.Binder, _ exec.Settings) error { return deriveKey(b, &t) }); err != nil {
 			return err
 		}
@@ -85,7 +234,14 @@ func (p *planner) maintain(at syntax.Pos, m *syntax.CreateMaterializedTable) err
 	if err != nil {
 		return err
 	}
-	return p.bind(func(b *binder.Binder, s exec.Settings) error { return p.job(b, s, at, fill) })
+	return p.bind(func(b *binder.Binder, s exec.Settings) error {
+		if err := p.job(b, s, at, fill); err != nil {
+			return err
+		}
+		j := p.actions[len(p.actions)-1].job
+		j.readAs = b.ReadAs(j.target, topic)
+		return nil
+	})
 }
 
 // deriveKey gives a table without a primary key the upsert key of its query.
@@ -107,56 +263,51 @@ func deriveKey(b *binder.Binder, t *syntax.CreateTable) error {
 	return nil
 }
 
-// describeMaterialized returns what a job reads and writes, and makes its topic known to the rest of the script.
-func (p *planner) describeMaterialized(j *Job) (t catalog.Table, err error) {
-	outline, err := j.Outline()
-	if err != nil {
-		return t, err
+// describe completes the definition with what its job reads and writes.
+func (m *maintained) describe(c *catalog.Catalog) error {
+	sink := m.outline.Statements[0].Op.(physical.Sink).Table
+	m.Name, m.PrimaryKey, m.Connector = sink.Name, sink.PrimaryKey, sink.Connector()
+	m.Job.Facts[sqljob.MaintainsFact] = m.Name
+	delete(m.Job.Facts, sqljob.StoredFact(0, m.Name)) // It was only looked at to be replaced.
+	for _, column := range sink.Columns {
+		m.Columns = append(m.Columns, catalog.Column{Name: column.Name, Type: column.Type.String()})
 	}
-	sink := outline.Statements[0].Op.(physical.Sink).Table
-	t.Name, t.PrimaryKey = sink.Name, sink.PrimaryKey
-	var fields []types.Field
-	for _, c := range sink.Columns {
-		fields = append(fields, types.Field{Name: c.Name, Type: c.Type})
-		t.Columns = append(t.Columns, catalog.Column{Name: c.Name, Type: c.Type.String()})
-	}
-	bounded, seen := true, map[*physical.Node]bool{}
-	for todo := slices.Clone(outline.Statements); len(todo) > 0; todo = todo[1:] {
+	faults, bounded, seen := checkPath(sink.Options), true, map[*physical.Node]bool{}
+	m.Job.Subscribes = map[string][]string{}
+	for todo := slices.Clone(m.outline.Statements); len(todo) > 0; todo = todo[1:] {
 		n := todo[0]
 		if seen[n] {
 			continue
 		}
 		seen[n], todo = true, append(todo, n.Inputs...)
-		if scan, ok := n.Op.(physical.Scan); ok {
-			bounded = bounded && scan.Source.Bounded
-			if options := scan.Source.Table.Options; options["connector"] == "netty" {
-				t.DependsOn = append(t.DependsOn, options["topic"])
+		scan, ok := n.Op.(physical.Scan)
+		if !ok {
+			continue
+		}
+		table := scan.Source.Table
+		faults, bounded = cmp.Or(faults, checkPath(table.Options)), bounded && scan.Source.Bounded
+		if table.Connector() == "netty" {
+			read := m.Job.Subscribes[table.Options["topic"]]
+			for _, i := range scan.Source.Read {
+				read = append(read, table.Columns[i].Name)
 			}
+			m.Job.Subscribes[table.Options["topic"]] = slices.Compact(slices.Sorted(slices.Values(read)))
 		}
 	}
-	t.DependsOn = slices.Compact(slices.Sorted(slices.Values(t.DependsOn)))
-	if sink.Options["connector"] != "netty" {
-		return t, nil
+	for _, t := range c.Tables { // A table that is declared for a topic also depends on its publisher.
+		_, subscribes := m.Job.Subscribes[t.Topic]
+		through := func(input string) bool { return slices.Contains(c.Upstream(input), t.Name) }
+		if subscribes && !slices.ContainsFunc(m.Inputs, through) {
+			m.Inputs = append(m.Inputs, t.Name)
+		}
 	}
-	if bounded {
-		return t, errors.New("all input of this query is bounded, so its job and its rows would be gone at once: " +
+	m.Inputs = slices.Compact(slices.Sorted(slices.Values(m.Inputs)))
+	if m.Connector != "netty" {
+		return faults
+	}
+	if m.Topic = sink.Options["topic"]; bounded {
+		return errors.New("all input of this query is bounded, so its job and its rows would be gone at once: " +
 			"watch files with 'source.monitor-interval', or name a connector in WITH")
 	}
-	t.Topic = sink.Options["topic"]
-	described := topicrecord.Describe(fields, sink.PrimaryKey, sink.EventTime)
-	described.Table.Materialized = true
-	schema, err := json.Marshal(described)
-	p.facts[sqljob.TopicFact(t.Topic)] = string(schema)
-	return t, err
-}
-
-// Materialized returns the tables of a script that only defines, and a script without text in which they are known.
-func (p *Plan) Materialized() (tables []*sqljob.Materialized, next Script, _ error) {
-	for _, a := range p.actions {
-		if a.command == nil || a.command.Create == nil {
-			return nil, next, errors.New("a project has only definitions, settings and materialized tables")
-		}
-		tables = append(tables, a.command.Create)
-	}
-	return tables, Script{Definitions: p.Next().Definitions, Facts: p.facts}, nil
+	return faults
 }

@@ -21,7 +21,8 @@ func (p *Plan) plainRead() *sqljob.PlainRead {
 	if t == nil {
 		return nil
 	}
-	read := &sqljob.PlainRead{Topic: t.Name[0], Limit: -1}
+	topic := slices.IndexFunc(t.Options, func(o syntax.Option) bool { return o.Key == "topic" })
+	read := &sqljob.PlainRead{Topic: t.Options[topic].Value, Limit: -1}
 	if q.Limit != nil {
 		var err error
 		if read.Limit, err = strconv.ParseInt(q.Limit.Text, 10, 64); err != nil || q.Limit.Kind != syntax.Number {

@@ -7,8 +7,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/binder"
@@ -17,8 +19,11 @@ import (
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
 
-// definitionsStart is the position of the definitions, which is beyond that of any script.
-const definitionsStart = 4 * syntax.MaxScriptSize
+// The positions of the session's definitions are beyond those of any script, and those of the cluster's beyond these.
+const (
+	definitionsStart = 4 * syntax.MaxScriptSize
+	storedStart      = 2 * definitionsStart
+)
 
 // Plan is a script whose statements are checked and ready to run, once.
 type Plan struct {
@@ -29,11 +34,26 @@ type Plan struct {
 	replayed            int                // how many of them were definitions already
 	definedFacts        map[string]string  // that these have looked up
 	warn                func(at syntax.Pos, text string)
+
+	// cluster returns the script's own copy of the cluster's catalog. It is nil if there is no cluster.
+	cluster   func() (*catalog.Catalog, error)
+	stored    []*syntax.Source // of the definitions that were read from that
+	changes   int              // how many statements have changed it
+	shipped   bool             // a client has planned the script before, and has made those changes
+	inProject bool
 }
 
 // NewPlan plans all statements of a script. warn, if not nil, gets each warning once.
 func NewPlan(script Script, settings map[string]string, warn func(string)) (*Plan, error) {
-	p, warned := newPlan(script, settings), map[string]bool{}
+	p := newPlan(script, settings)
+	if err := p.planWarning(script, warn); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *Plan) planWarning(script Script, warn func(string)) error {
+	warned := map[string]bool{}
 	p.warn = func(at syntax.Pos, text string) {
 		line, _ := p.sourceAt(at).Locate(at)
 		if text = fmt.Sprintf("%s:%d: %s", p.sourceAt(at).Name, line, text); warn != nil && !warned[text] {
@@ -41,10 +61,7 @@ func NewPlan(script Script, settings map[string]string, warn func(string)) (*Pla
 			warn(text)
 		}
 	}
-	if err := p.plan(script); err != nil {
-		return nil, p.explained(err)
-	}
-	return p, nil
+	return p.explained(p.plan(script))
 }
 
 func newPlan(script Script, settings map[string]string) *Plan {
@@ -59,10 +76,24 @@ func newPlan(script Script, settings map[string]string) *Plan {
 	p.lineOf, p.setAt = p.lineInScript, map[string]syntax.Pos{}
 	maps.Copy(p.settings, settings)
 	maps.Copy(p.facts, script.Facts)
+	if script.Catalog != nil {
+		maps.DeleteFunc(p.facts, func(key, _ string) bool { return sqljob.IsStoredFact(key) })
+		p.cluster = sync.OnceValues(func() (*catalog.Catalog, error) {
+			c, err := script.Catalog()
+			if err != nil {
+				return nil, err
+			}
+			return c.Clone(), nil
+		})
+	}
+	p.connect()
 	return p
 }
 
 func (p *Plan) sourceAt(at syntax.Pos) *syntax.Source {
+	if at >= storedStart {
+		return sourceAt(p.stored, at)
+	}
 	if at >= definitionsStart {
 		return p.definitions
 	}
@@ -128,10 +159,16 @@ func (p *Plan) replay() error {
 	}
 	maps.Copy(p.definedFacts, p.facts)
 	statements, err := syntax.Parse(p.definitions)
+	p.replays = true
+	defer func() { p.replays = false }()
 	for _, s := range statements {
 		switch s.Body.(type) {
-		case *syntax.Query, *syntax.Insert, *syntax.StatementSet, *syntax.Explain, *syntax.CreateMaterializedTable:
+		case *syntax.Query, *syntax.Insert, *syntax.StatementSet, *syntax.Explain, *syntax.CreateMaterializedTable,
+			*syntax.AlterMaterializedTable, *syntax.DropMaterializedTable, *syntax.ShowCreateMaterializedTable:
 		default:
+			if p.catalog.Persists(s.Body) != nil { // The cluster has its effect, if it has run.
+				continue
+			}
 			if err := p.record(s); err != nil {
 				return err
 			}
@@ -143,8 +180,8 @@ func (p *Plan) replay() error {
 
 // record plans a statement, and keeps it for the next script of the session if it defines something.
 func (p *Plan) record(s syntax.Statement) error {
-	actions, known := len(p.actions), maps.Clone(p.facts)
-	if err := p.scriptStatement(s); err != nil {
+	actions, known, found, changes := len(p.actions), maps.Clone(p.facts), p.store.found, p.changes
+	if err := p.store.failure(p.scriptStatement(s)); err != nil {
 		return syntax.At(s.Pos, err)
 	}
 	const partsPerSetting, factsPerPart = 4, 8
@@ -159,14 +196,21 @@ func (p *Plan) record(s syntax.Statement) error {
 	if err := p.budget.Spend(parts); err != nil {
 		return syntax.At(s.Pos, err)
 	}
+	if p.changes > changes {
+		return nil
+	}
 	definitions := tablesFilledBy(s)
 	if _, isSet := s.Body.(*syntax.StatementSet); !isSet && len(p.actions) == actions {
 		definitions = []syntax.Statement{s}
 	}
 	for _, s := range definitions {
-		p.defined = append(p.defined, p.textOf(s)+";\n")
+		text := p.textOf(s) + ";\n"
+		if t, ok := s.Body.(*syntax.CreateTable); ok && p.store.found > found { // What it has copied may change.
+			text = p.catalog.Repeat(t)
+		}
+		p.defined = append(p.defined, text)
 		for key, value := range p.facts {
-			if _, old := known[key]; !old && key != startFact {
+			if _, old := known[key]; !old && key != startFact && !sqljob.IsStoredFact(key) {
 				p.definedFacts[key] = value
 			}
 		}
@@ -176,8 +220,23 @@ func (p *Plan) record(s syntax.Statement) error {
 
 // scriptStatement also plans the statements that need their text, which a Go program lacks.
 func (p *Plan) scriptStatement(s syntax.Statement) error {
-	if m, ok := s.Body.(*syntax.CreateMaterializedTable); ok {
-		return p.createMaterialized(s, m)
+	switch body := s.Body.(type) {
+	case *syntax.CreateMaterializedTable:
+		return p.createMaterialized(s, body)
+	case *syntax.AlterMaterializedTable:
+		return p.alterMaterialized(s, body)
+	case *syntax.DropMaterializedTable:
+		return p.dropMaterialized(body)
+	case *syntax.ShowCreateMaterializedTable:
+		return p.showCreateMaterialized(body.Name)
+	}
+	if names := p.catalog.Persists(s.Body); names != nil {
+		return p.persist(s, names)
+	}
+	for _, part := range tablesFilledBy(s) {
+		if p.catalog.Persists(part.Body) != nil {
+			return syntax.Errorf(part.Pos, "a statement set cannot change the cluster's catalog: create the table first")
+		}
 	}
 	return p.statement(s)
 }
@@ -230,6 +289,9 @@ func (p *Plan) Jobs() (jobs []*Job) {
 	}
 	return jobs
 }
+
+// ChangesCatalog reports whether a statement of the script changes the cluster's catalog.
+func (p *Plan) ChangesCatalog() bool { return p.changes > 0 }
 
 // Next returns a script without text, with which the session continues after this one.
 func (p *Plan) Next() Script {

@@ -74,11 +74,12 @@ func (p *Program) Source(line, text string) (*syntax.Source, error) {
 	return s, nil
 }
 
-func (p *Program) sourceAt(at syntax.Pos) *syntax.Source {
-	i, _ := slices.BinarySearchFunc(p.sources, at+1, func(s *syntax.Source, at syntax.Pos) int {
-		return int(s.Start - at)
-	})
-	return p.sources[i-1]
+func (p *Program) sourceAt(at syntax.Pos) *syntax.Source { return sourceAt(p.sources, at) }
+
+// sourceAt returns the one of some ascending sources that has a position.
+func sourceAt(all []*syntax.Source, at syntax.Pos) *syntax.Source {
+	i, _ := slices.BinarySearchFunc(all, at+1, func(s *syntax.Source, at syntax.Pos) int { return int(s.Start - at) })
+	return all[i-1]
 }
 
 // Report makes err a validation error: at the line of Go where its SQL was written, or else at line.
@@ -104,15 +105,23 @@ func (p *Program) sync() {
 	}
 }
 
+const onlyReadsCatalog = "a program cannot change the catalog of the cluster, because each worker repeats its " +
+	"statements: use flink-go sql"
+
 // Exec runs a statement that has no result.
 func (p *Program) Exec(s syntax.Statement) error {
 	p.sync()
+	for _, part := range append(tablesFilledBy(s), s) {
+		if p.catalog.Persists(part.Body) != nil {
+			return syntax.Errorf(part.Pos, onlyReadsCatalog)
+		}
+	}
 	switch body := s.Body.(type) {
 	case *syntax.Query, *syntax.Show, *syntax.ShowCreateTable, *syntax.Describe, *syntax.Explain,
-		*syntax.ShowCreateModel, *syntax.DescribeModel:
+		*syntax.ShowCreateModel, *syntax.DescribeModel, *syntax.ShowCreateMaterializedTable:
 		return syntax.Errorf(s.Pos, "this statement has a result, which Exec would drop: use Query, or Table.Explain")
-	case *syntax.CreateMaterializedTable, *syntax.DropMaterializedTable:
-		return syntax.Errorf(s.Pos, "a program cannot change materialized tables: use flink-go sql")
+	case *syntax.CreateMaterializedTable, *syntax.AlterMaterializedTable, *syntax.DropMaterializedTable:
+		return syntax.Errorf(s.Pos, onlyReadsCatalog)
 	case *syntax.StopJob:
 		return syntax.Errorf(s.Pos, "a program cannot STOP JOB")
 	case *syntax.Set:

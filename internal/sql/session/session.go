@@ -10,8 +10,10 @@ import (
 
 	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/binder"
+	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/exec"
 	"github.com/flink-go/flink-go/internal/sql/physical"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
@@ -31,6 +33,8 @@ type Options struct {
 	Execute func(ctx context.Context, j *Job) error
 	// Command has a cluster answer a statement such as SHOW JOBS. If it is nil, these fail.
 	Command func(ctx context.Context, c sqljob.Command) (columns []string, rows [][]string, err error)
+	// Change has a cluster change its catalog. It must be set for a script with a Catalog.
+	Change func(ctx context.Context, r catalog.Request) error
 	// Results opens the output of a statement that has rows.
 	Results func(Header) ResultWriter
 	// Warn, if not nil, gets each warning once.
@@ -53,6 +57,8 @@ type Job struct {
 	Connectors exec.Connectors
 
 	result  *result
+	target  *connect.Table    // of its first INSERT
+	readAs  string            // the statement that declares that table, if it is materialized
 	initial map[string]string // the settings before the first statement
 	text    string            // of the definitions and the script
 	source  string            // of its own statement
@@ -83,11 +89,12 @@ type ResultWriter interface {
 	Close() error
 }
 
-// action is what a statement does when it runs: a job, a result, both, or a command.
+// action is what a statement does when it runs: a job, a result, both, or a command. A change comes first.
 type action struct {
 	job     *Job
 	result  *result
 	command *sqljob.Command
+	change  *catalog.Request
 }
 
 // planner holds the state of a script between its statements.
@@ -108,8 +115,12 @@ type planner struct {
 	facts   map[string]string
 	topics  func(name string) (schema string, err error) // see Script.Topic
 	storage *storage.Registry
+	store   *store                // nil in a Go program that has no cluster
+	uses    func(name, by string) // see binder.Settings
 
 	forGateway   bool
+	onCluster    bool
+	replays      bool // the definitions of the session are being applied
 	materializes bool // the job of a materialized table is being planned
 }
 
@@ -139,6 +150,11 @@ func (p *Plan) Run(ctx context.Context, o Options) error {
 }
 
 func (a action) run(ctx context.Context, o Options) (err error) {
+	if a.change != nil {
+		if err := o.Change(ctx, *a.change); err != nil || a.job == nil {
+			return err
+		}
+	}
 	if a.command != nil {
 		if o.Command == nil {
 			return fmt.Errorf("%s needs a cluster: add -m or -t", a.command.Kind)
@@ -165,8 +181,10 @@ func (a action) run(ctx context.Context, o Options) (err error) {
 
 // JobAt returns a job of a script without running any, for a process that must build the same graph as its client.
 func JobAt(script Script, settings map[string]string, index int) (*Job, error) {
-	plan, err := NewPlan(script, settings, nil)
-	if err != nil {
+	script.Catalog = nil
+	plan := newPlan(script, settings)
+	plan.shipped = true
+	if err := plan.planWarning(script, nil); err != nil {
 		return nil, err
 	}
 	if jobs := plan.Jobs(); index >= 0 && index < len(jobs) {

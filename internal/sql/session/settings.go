@@ -110,7 +110,7 @@ func (p *planner) binder(s exec.Settings) *binder.Binder {
 	excluded := conf.TableColumnExpansion.In(p.settings)
 	return binder.New(p.catalog, binder.Settings{
 		Settings: s.Settings, Batch: s.Batch, BatchRows: s.BatchRows, Functions: p.functions, Warn: p.warnAt,
-		Costs: p.costs(), FileTable: p.fileTable, Topic: p.topic, Budget: p.budget,
+		Costs: p.costs(), FileTable: p.fileTable, Topic: p.topic, Budget: p.budget, Uses: p.uses, Replays: p.replays,
 		Expansion: binder.Expansion{
 			WithoutDefault: slices.Contains(excluded, "EXCLUDE_DEFAULT_VIRTUAL_METADATA_COLUMNS"),
 			WithoutAliased: slices.Contains(excluded, "EXCLUDE_ALIASED_VIRTUAL_METADATA_COLUMNS"),

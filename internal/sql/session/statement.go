@@ -137,10 +137,6 @@ func (p *planner) statementWithoutJob(b *binder.Binder, s syntax.Statement) erro
 		}
 		p.table([]string{"result"}, slices.Collect(slices.Chunk(strings.Split(text, "\n"), 1)))
 		return nil
-	case *syntax.DropMaterializedTable:
-		drop := &sqljob.Command{Kind: sqljob.DropMaterialized, Table: body.Name, IfExists: body.IfExists}
-		p.actions = append(p.actions, action{command: drop})
-		return nil
 	case *syntax.StopJob:
 		p.stopJob(body)
 		return nil
@@ -216,7 +212,7 @@ func (p *planner) job(b *binder.Binder, s exec.Settings, at syntax.Pos, statemen
 		name = identity.Name("insert-into_" + all[0].Table.Name)
 	}
 	j := &Job{Name: cmp.Or(p.settings["pipeline.name"], name), Index: p.jobs, Settings: forJob(p.settings),
-		Query: r != nil, result: r}
+		Query: r != nil, result: r, target: all[0].Table}
 	j.Outline = func() (exec.Outline, error) { return exec.OutlineOf(s, all) }
 	j.Build = func(env *stream.Env) {
 		(*plan.Plan)(env).Apply(simplified(j.Settings))
@@ -285,19 +281,20 @@ func (p *planner) show(s *syntax.Show) (err error) {
 		p.actions = append(p.actions, action{command: &sqljob.Command{Kind: sqljob.ShowTopics}})
 		return nil
 	case "DATABASES":
-		names = p.catalog.Databases()
-		if s.In != nil {
-			_, err = p.catalog.Objects(append(s.In[:1:1], p.catalog.CurrentDatabase()), true) // the catalog must exist
-		}
+		names, err = p.catalog.Databases(append(s.In, p.catalog.CurrentCatalog())[0])
 	case "CURRENT DATABASE":
 		names = []string{p.catalog.CurrentDatabase()}
 	case "FUNCTIONS":
-		_, err = p.catalog.Objects(s.In, false) // all databases have the same
+		_, err = p.catalog.Models(s.In) // all databases have the same
 		names = functionNames()
 	case "USER FUNCTIONS": // only a Go program has some, and it cannot run SHOW
-		_, err = p.catalog.Objects(s.In, false)
-	case "CATALOGS", "CURRENT CATALOG":
-		names = []string{binder.CatalogName}
+		_, err = p.catalog.Models(s.In)
+	case "CATALOGS":
+		if names = []string{binder.CatalogName}; p.onCluster {
+			names = []string{binder.ClusterCatalog, binder.CatalogName}
+		}
+	case "CURRENT CATALOG":
+		names = []string{p.catalog.CurrentCatalog()}
 	case "MODULES":
 		names = []string{coreModule}
 	case "FULL MODULES":

@@ -27,6 +27,9 @@ type NoEffect struct{ What, Why string }
 const builtIn = "connectors, formats and functions are built in"
 
 func (p *parser) alter() any {
+	if p.accept("MATERIALIZED", "TABLE") {
+		return p.alterMaterialized()
+	}
 	if p.accept("TEMPORARY") && !p.at("FUNCTION") && !p.at("SYSTEM") {
 		p.unexpected("FUNCTION")
 	}

@@ -2,6 +2,7 @@ package syntax
 
 import (
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -10,7 +11,18 @@ type CreateMaterializedTable struct {
 	Table     CreateTable // with As
 	OrAlter   bool
 	Freshness time.Duration // 0 if none is given
+	Query     Pos           // where the text after AS begins
 }
+
+// AlterMaterializedTable is ALTER MATERIALIZED TABLE.
+type AlterMaterializedTable struct {
+	Name   string
+	Action string // SUSPEND, RESUME or AS
+	Query  Pos    // where the text after AS begins
+}
+
+// ShowCreateMaterializedTable is SHOW CREATE MATERIALIZED TABLE.
+type ShowCreateMaterializedTable struct{ Name string }
 
 // DropMaterializedTable is DROP MATERIALIZED TABLE.
 type DropMaterializedTable struct {
@@ -19,11 +31,31 @@ type DropMaterializedTable struct {
 }
 
 func (p *parser) materializedName() string {
-	name := p.name()
-	if p.at(".") {
-		p.failMissing("a qualified name of a materialized table", "the cluster has one set of names")
+	at, path := p.pos(), p.path()
+	switch in := strings.Join(path[:len(path)-1], "."); in {
+	case "", "cluster", "default_database", "cluster.default_database":
+	default:
+		p.failAt(at, "materialized tables are in cluster.default_database, not in %s", in)
 	}
-	return name
+	return path[len(path)-1]
+}
+
+func (p *parser) alterMaterialized() *AlterMaterializedTable {
+	a := &AlterMaterializedTable{Name: p.materializedName()}
+	switch word := p.peek().key; word {
+	case "REFRESH":
+		p.failMissing("REFRESH", "the job of a materialized table runs continuously")
+	case "SET", "RESET", "ADD", "MODIFY", "DROP", "RENAME":
+		p.failMissing("ALTER MATERIALIZED TABLE ... "+word, "repeat its definition with CREATE OR ALTER")
+	}
+	switch a.Action = p.expectOne("SUSPEND", "RESUME", "AS"); {
+	case a.Action == "AS":
+		a.Query = p.pos()
+		p.query()
+	case a.Action == "RESUME" && p.at("WITH"):
+		p.failMissing("RESUME WITH", "resume the table, and change its options with CREATE OR ALTER")
+	}
+	return a
 }
 
 func (p *parser) createMaterialized(orAlter bool) *CreateMaterializedTable {
@@ -33,17 +65,23 @@ func (p *parser) createMaterialized(orAlter bool) *CreateMaterializedTable {
 	t.Pos = p.pos()
 	t.Name = []string{p.materializedName()}
 	if p.accept("(") {
-		if !p.primaryKey(t, nil) {
-			p.unexpected("PRIMARY KEY")
+		if !p.primaryKey(t, nil) || p.at(",") {
+			p.failMissing("a column or watermark of a materialized table", "its query defines them, so give only a key")
 		}
 		p.expect(")")
 	}
 	t.Comment = p.comment()
+	if p.at("DISTRIBUTED") {
+		p.failMissing("DISTRIBUTED BY", "no connector has buckets, so leave it out")
+	}
 	if p.accept("PARTITIONED", "BY") {
 		t.PartitionedBy = parenthesized(p, p.nameExpr)
 	}
 	if p.accept("WITH") {
 		t.Options = parenthesized(p, p.option)
+	}
+	if p.at("START_MODE") {
+		p.failMissing("START_MODE", "set where the sources start with their options")
 	}
 	if p.accept("FRESHNESS") {
 		m.Freshness = p.freshness()
@@ -55,6 +93,7 @@ func (p *parser) createMaterialized(orAlter bool) *CreateMaterializedTable {
 		p.expect("CONTINUOUS")
 	}
 	p.expect("AS")
+	m.Query = p.pos()
 	t.As = p.query()
 	return m
 }

@@ -7,11 +7,10 @@ import (
 )
 
 const (
-	oneCatalog     = "there is only default_catalog, so keep definitions in a file and load it with -i"
-	noMaterialized = "drop the table, and create it again"
-	noPlans        = "run the script itself; flink-go check says whether an edited one keeps its state"
-	noRowChanges   = "write the rows that remain with INSERT OVERWRITE, or change them in the database"
-	noProcedures   = "no catalog has procedures"
+	oneCatalog   = "there are only default_catalog, for the session, and cluster, which stores its tables"
+	noPlans      = "run the script itself; flink-go check says whether an edited one keeps its state"
+	noRowChanges = "write the rows that remain with INSERT OVERWRITE, or change them in the database"
+	noProcedures = "no catalog has procedures"
 )
 
 // missingStatements are the statements of Flink that this engine lacks, by their first words, with what to do instead.
@@ -20,8 +19,6 @@ var missingStatements = map[string]string{
 	"DESCRIBE CATALOG": oneCatalog, "SHOW CREATE CATALOG": oneCatalog,
 
 	"ALTER MODEL": "drop the model, and create it again",
-
-	"ALTER MATERIALIZED TABLE": noMaterialized, "SHOW CREATE MATERIALIZED TABLE": "use SHOW MATERIALIZED TABLES",
 
 	"COMPILE PLAN": noPlans, "COMPILE AND EXECUTE PLAN": noPlans, "EXECUTE PLAN": noPlans,
 	"UPDATE": noRowChanges, "DELETE": noRowChanges, "TRUNCATE TABLE": noRowChanges,

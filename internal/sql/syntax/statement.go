@@ -189,6 +189,9 @@ func (p *parser) show() any {
 	if p.accept("MATERIALIZED", "TABLES") {
 		return &Show{What: "MATERIALIZED TABLES"}
 	}
+	if p.accept("CREATE", "MATERIALIZED", "TABLE") {
+		return &ShowCreateMaterializedTable{p.materializedName()}
+	}
 	if p.accept("CREATE") {
 		if p.expectOne("TABLE", "VIEW", "MODEL") == "MODEL" {
 			return &ShowCreateModel{p.path()}

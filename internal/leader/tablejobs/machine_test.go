@@ -1,0 +1,143 @@
+package tablejobs
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/catalog"
+)
+
+// What a leader may see of a job.
+var (
+	missing  = job{}
+	starting = job{exists: true, status: core.JobRunning, version: 1}
+	fresh    = job{exists: true, status: core.JobRunning, version: 1, runs: true}
+	steady   = job{exists: true, status: core.JobRunning, version: 1, runs: true, directory: "d", latest: "d/chk-1"}
+)
+
+func (j job) with(change func(*job)) job {
+	change(&j)
+	return j
+}
+
+func (j job) is(status core.JobStatus) job {
+	j.status, j.runs = status, false
+	if status == core.JobFailed || status == core.JobRestarting {
+		j.failure = "boom"
+	}
+	return j
+}
+
+// event is a request of a user, or what the leader sees and must make of it.
+type event struct {
+	request func(*catalog.Run)
+	seen    job
+	last    outcome
+	want    string // status, definition, number of the job, checkpoint to start from, and step
+}
+
+var (
+	suspend = event{request: func(r *catalog.Run) { r.Want = catalog.Suspended }}
+	resume  = event{request: func(r *catalog.Run) { *r = catalog.Run{From: r.From} }}
+	drop    = event{request: func(r *catalog.Run) { r.Want = catalog.Dropped }}
+	edit    = event{request: func(r *catalog.Run) { r.Edit = &catalog.Edit{To: catalog.Definition{DDL: "new"}} }}
+	runs    = event{seen: steady, want: "RUNNING old 1"}
+)
+
+// Each event comes to a new leader, as it were: only the stored table is carried from one to the next.
+func TestDecisions(t *testing.T) {
+	switched, saved := steady.with(func(j *job) { j.version = 2 }), steady.is(core.JobFinished)
+	saved.latest, saved.isSavepoint = "s", true
+	for name, script := range map[string][]event{
+		"a submission is repeated under its ID": {
+			{seen: missing, want: "STARTING old 1 submit"}, {seen: starting, want: "STARTING old 1"}, runs,
+		},
+		"a refused submission waits for RESUME": {
+			{last: outcome{submit, "no"}, want: "FAILED old 1"}, {want: "FAILED old 1"},
+			resume, {want: "STARTING old 2 submit"},
+		},
+		"a canceled job continues": {runs, {seen: steady.is(core.JobCanceled), want: "STARTING old 2 d/chk-1 submit"}},
+		"a lost job continues":     {runs, {seen: job{latest: "d/chk-7"}, want: "STARTING old 2 d/chk-7 submit"}},
+		"lost state is not computed again unasked": {
+			runs, {want: "FAILED old 1"}, resume, {want: "STARTING old 2 submit"},
+		},
+		"a failed job resumes from its checkpoint": {
+			runs, {seen: steady.is(core.JobRestarting), want: "RESTARTING old 1"},
+			{seen: steady.is(core.JobFailed), want: "FAILED old 1 d/chk-1"},
+			resume, {want: "STARTING old 2 d/chk-1 submit"},
+			{seen: starting.is(core.JobCanceled), want: "STARTING old 3 d/chk-1 submit"},
+		},
+		"a finished job stays so": {runs, {seen: steady.is(core.JobFinished), want: "FINISHED old 1"}},
+		"suspend and resume": {
+			suspend, {seen: fresh, want: "SUSPENDING old 1 checkpoint"}, {seen: steady, want: "SUSPENDING old 1 stop"},
+			{seen: saved, want: "SUSPENDED old 1 s"}, resume, {want: "STARTING old 2 s submit"},
+		},
+		"suspend without a savepoint": {
+			runs, suspend, {seen: steady, last: outcome{stop, "no"}, want: "SUSPENDING old 1 cancel"},
+			{seen: steady.is(core.JobCanceled), want: "SUSPENDED old 1 d/chk-1"},
+		},
+		"suspend before the submission": {suspend, {want: "SUSPENDED old 1"}},
+		"a stop by hand suspends":       {runs, {seen: saved, want: "SUSPENDED old 1 s"}},
+		"an edit": {
+			edit, {seen: starting, want: "ALTERING old 1"}, {seen: fresh, want: "ALTERING old 1 checkpoint"},
+			{seen: steady.with(func(j *job) { j.inputsChange = true }), want: "ALTERING old 1"},
+			{seen: steady, want: "ALTERING old 1 upgrade"},
+			{seen: switched.with(func(j *job) { j.switching = true }), want: "ALTERING old 1"},
+			{seen: steady, want: "ALTERING old 1 upgrade"}, // A change of leader has ended the refill.
+			{seen: switched, last: outcome{upgrade, "the answer was lost"}, want: "RUNNING new 1"},
+			edit, {seen: switched, want: "ALTERING new 1 upgrade"},
+		},
+		"a refused edit": {runs, edit, {seen: steady, last: outcome{upgrade, "no"}, want: "RUNNING old 1"}},
+		"an edit keeps the state of a restarting job": {
+			runs, edit, {seen: steady.is(core.JobRestarting), want: "RESTARTING old 1"},
+		},
+		"an edit replaces a job that has never worked": {
+			edit, {seen: starting.is(core.JobRestarting), want: "ALTERING old 1 cancel"},
+			{seen: starting.is(core.JobCanceled), want: "STARTING new 2 submit"},
+		},
+		"a job ends before the switch": {
+			runs, edit, {seen: steady.is(core.JobCanceled), want: "STARTING old 2 d/chk-1 submit"},
+		},
+		"a job ends after the switch": {
+			runs, edit, {seen: switched.is(core.JobCanceled), want: "STARTING new 2 d/chk-1 submit"},
+		},
+		"a checkpoint of an unknown version is not used": {runs, edit, {seen: job{latest: "x"}, want: "FAILED old 1"}},
+		"a drop": {
+			runs, edit, drop, {seen: steady, want: "DROPPING old 1 cancel"},
+			{seen: steady.is(core.JobCanceled), last: outcome{step: cancel}, want: "DROPPING old 1 clean up"},
+			{last: outcome{step: cleanUp}, want: "gone"},
+		},
+	} {
+		table := &catalog.Table{Definition: catalog.Definition{DDL: "old"}, Run: catalog.Run{Job: core.JobID{1}, Version: 1}}
+		jobs := byte(1)
+		for i, e := range script {
+			if e.request != nil {
+				e.request(&table.Run)
+				continue
+			}
+			got := ""
+			for seen, last := e.seen, e.last; got == ""; last = (outcome{}) {
+				next, step := decide(*table, seen, last, core.JobID{jobs + 1})
+				switch {
+				case next == nil:
+					got = "gone"
+				case next.Run == table.Run:
+					status, _ := statusOf(next.Run, seen)
+					got = strings.Join(strings.Fields(fmt.Sprintln(status, next.DDL, jobs, next.Run.From, step)), " ")
+				case step != none:
+					t.Fatalf("%s, event %d: the step %s comes before its decision is stored", name, i, step)
+				case next.Run.Job != table.Run.Job:
+					seen, jobs = missing, cmp.Or(next.Run.Job[0], jobs)
+				}
+				table = next
+			}
+			if got != e.want {
+				t.Errorf("%s, event %d: got %q, want %q", name, i, got, e.want)
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,311 @@
+package tablejobs
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/control/catalog"
+	"github.com/flink-go/flink-go/internal/control/sqljob"
+	"github.com/flink-go/flink-go/internal/sys/retry"
+	"github.com/flink-go/flink-go/rpc"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/registry"
+)
+
+const (
+	entryName = "cluster"
+	poll      = time.Second
+)
+
+// Config is what a Service needs.
+type Config struct {
+	Registry   registry.Registry // nil: the catalog is empty, and cannot change
+	Dispatcher rpc.DispatcherGateway
+	Client     *rest.Client // of this cluster
+	Conf       *conf.Config
+	Log        *slog.Logger
+	// Plan returns the graph of a job with some settings, and stores its program.
+	Plan func(context.Context, *sqljob.Spec, graph.Program) (*graph.JobGraph, error)
+	// LatestCheckpoint returns the newest one in the directory of a job, or "".
+	LatestCheckpoint func(ctx context.Context, directory string) (string, error)
+}
+
+// Service is the catalog of a cluster. Any goroutine may use it.
+type Service struct {
+	cfg  Config
+	wake chan struct{} // makes Run look again
+}
+
+// New returns a Service, whose jobs follow the catalog only while Run runs.
+func New(cfg Config) *Service { return &Service{cfg, make(chan struct{}, 1)} }
+
+func (s *Service) notify() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Read returns the stored catalog.
+func (s *Service) Read(ctx context.Context) (*catalog.Catalog, error) {
+	c, _, err := s.read(ctx)
+	return c, err
+}
+
+// read also returns the revision of the entry, or 0 if there is none.
+func (s *Service) read(ctx context.Context) (c *catalog.Catalog, revision int64, err error) {
+	var stored *pb.RegistryEntry
+	if s.cfg.Registry != nil {
+		entries, _, err := s.cfg.Registry.Read(ctx,
+			&pb.ReadEntriesRequest{Kind: pb.RegistryKind_REGISTRY_KIND_CATALOG, Name: entryName})
+		if err != nil {
+			return nil, 0, err
+		}
+		if len(entries) > 0 {
+			stored = entries[0]
+		}
+	}
+	c, err = catalog.Decode(stored.GetValue())
+	return c, stored.GetRevision(), err
+}
+
+// write fails with a *registry.ConflictError if the catalog has changed since a revision.
+func (s *Service) write(ctx context.Context, c *catalog.Catalog, revision int64) error {
+	content, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	key, cmd := &pb.RegistryKey{Kind: pb.RegistryKind_REGISTRY_KIND_CATALOG, Name: entryName}, registry.NewCommand(0)
+	cmd.Checks = append(cmd.Checks, registry.Unchanged(key, revision))
+	cmd.Operations = append(cmd.Operations, registry.PutBytes(key, content))
+	_, err = s.cfg.Registry.Commit(ctx, cmd)
+	s.notify()
+	return err
+}
+
+// Refusal is the error of a request that does not fit the catalog or the cluster.
+type Refusal struct{ error }
+
+// Change stores a request. The jobs follow afterwards.
+func (s *Service) Change(ctx context.Context, r catalog.Request) error {
+	if s.cfg.Registry == nil {
+		return Refusal{errors.New("this server has no registry for a catalog")}
+	}
+	for {
+		before, revision, err := s.read(ctx)
+		if err != nil {
+			return err
+		}
+		after := before.Clone()
+		if err := after.Accept(r); err != nil {
+			return Refusal{err}
+		}
+		if reflect.DeepEqual(before, after) {
+			return nil
+		}
+		if err := s.checkTopics(ctx, before, r); err != nil {
+			return err
+		}
+		err = s.write(ctx, after, revision)
+		if _, conflicts := registry.Conflicts(err); !conflicts {
+			return err
+		}
+	}
+}
+
+// checkTopics refuses a new table whose topic belongs to a job outside the catalog.
+func (s *Service) checkTopics(ctx context.Context, before *catalog.Catalog, r catalog.Request) error {
+	for _, change := range r.Changes {
+		if change.Action != catalog.Create || change.To.Topic == "" || before.Find(change.Name) != nil {
+			continue
+		}
+		topics, err := s.cfg.Client.Topics(ctx)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(topics, func(t rest.Topic) bool { return t.Name == change.To.Topic })
+		if i < 0 || topics[i].Job == (core.JobID{}) {
+			continue
+		}
+		if status, err := s.cfg.Client.Status(ctx, topics[i].Job); err != nil || !status.Terminal() {
+			return Refusal{fmt.Errorf("job %s publishes the topic %s: use another name", topics[i].Job, change.To.Topic)}
+		}
+	}
+	return nil
+}
+
+// List returns the catalog as REST shows it.
+func (s *Service) List(ctx context.Context) (rest.Catalog, error) {
+	listed := rest.Catalog{Tables: []rest.CatalogTable{}}
+	c, err := s.Read(ctx)
+	if err != nil {
+		return listed, err
+	}
+	jobs, err := s.cfg.Client.JobsOverview(ctx)
+	if err != nil {
+		return listed, err
+	}
+	for _, t := range c.Tables {
+		out := rest.CatalogTable{
+			Name: t.Name, Kind: string(t.Kind), DDL: t.DDL, PrimaryKey: t.PrimaryKey, Inputs: t.Inputs,
+			Connector: t.Connector, Topic: t.Topic, Project: t.Project, Digest: t.Digest(), Job: t.Run.Job,
+		}
+		for _, column := range t.Columns {
+			out.Columns = append(out.Columns, rest.TableColumn(column))
+		}
+		if t.Kind == catalog.Materialized {
+			j, _ := s.observe(ctx, t.Run, jobs) // What is not known yet counts as starting.
+			out.Status, out.Reason = statusOf(t.Run, j)
+		}
+		listed.Tables = append(listed.Tables, out)
+	}
+	return listed, nil
+}
+
+// attempt is a step of a table. Only its own goroutine sets last, before it closes done.
+type attempt struct {
+	step step
+	stop context.CancelFunc
+	done chan struct{}
+	last outcome
+}
+
+// runner is the state of Run.
+type runner struct {
+	*Service
+	attempts map[string]*attempt // the latest of each table since it was stored
+	running  sync.WaitGroup
+}
+
+// Run keeps the jobs in line with the catalog until ctx ends. Only the leader may call it, once at a time.
+func (s *Service) Run(ctx context.Context) {
+	r := &runner{Service: s, attempts: map[string]*attempt{}}
+	defer r.running.Wait()
+	for problem := ""; ctx.Err() == nil; {
+		idle, err := r.round(ctx)
+		if err != nil && !passes(err) && err.Error() != problem {
+			problem = err.Error()
+			s.cfg.Log.Warn("materialized tables are not maintained", "error", err)
+		}
+		var again <-chan time.Time
+		if !idle {
+			again = time.After(poll)
+		}
+		select {
+		case <-ctx.Done():
+		case <-s.wake:
+		case <-again:
+		}
+	}
+}
+
+// passes reports whether an error says nothing about the next try.
+func passes(err error) bool {
+	kind := core.KindOf(err)
+	return kind == core.Unavailable || kind == core.Fenced || kind == core.Canceled
+}
+
+// round decides once for each table. idle says that no table is materialized.
+func (r *runner) round(ctx context.Context) (idle bool, err error) {
+	// A step that ends later may have done what this round does not see yet.
+	busy := map[string]bool{}
+	for name, a := range r.attempts {
+		select {
+		case <-a.done:
+		default:
+			busy[name] = true
+		}
+	}
+	before, revision, err := r.read(ctx)
+	if err != nil {
+		return false, err
+	}
+	if !slices.ContainsFunc(before.Tables, func(t catalog.Table) bool { return t.Kind == catalog.Materialized }) {
+		return true, nil
+	}
+	jobs, err := r.cfg.Client.JobsOverview(ctx)
+	if err != nil {
+		return false, err
+	}
+	after, changed := before.Clone(), []string(nil)
+	for _, t := range before.Tables {
+		a := r.attempts[t.Name]
+		if busy[t.Name] && a.step == upgrade && t.Run.Want == catalog.Dropped {
+			a.stop()
+		}
+		if busy[t.Name] || t.Kind != catalog.Materialized {
+			continue
+		}
+		j, unseen := r.observe(ctx, t.Run, jobs)
+		if unseen != nil {
+			err = errors.Join(err, unseen)
+			continue
+		}
+		j.inputsChange = t.Run.Edit != nil && slices.ContainsFunc(before.Upstream(t.Name), func(name string) bool {
+			input := before.Find(name)
+			return input != nil && input.Run.Edit != nil
+		})
+		var last outcome
+		if a != nil {
+			last = a.last
+		}
+		switch next, step := decide(t, j, last, core.NewJobID()); {
+		case next == nil:
+			after.Remove(t.Name)
+			changed = append(changed, t.Name)
+		case next.Run != t.Run:
+			*after.Find(t.Name), changed = *next, append(changed, t.Name)
+		case step != none:
+			r.begin(ctx, t, j, step)
+		}
+	}
+	if changed == nil {
+		return false, err
+	}
+	unwritten := r.write(ctx, after, revision)
+	if _, conflicts := registry.Conflicts(unwritten); conflicts {
+		return false, err
+	} else if unwritten == nil {
+		for _, name := range changed {
+			delete(r.attempts, name)
+		}
+	}
+	return false, errors.Join(err, unwritten)
+}
+
+func (r *runner) begin(ctx context.Context, t catalog.Table, j job, s step) {
+	a := &attempt{step: s, done: make(chan struct{})}
+	ctx, a.stop = context.WithCancel(ctx)
+	r.attempts[t.Name] = a
+	r.running.Go(func() {
+		defer r.notify()
+		defer close(a.done)
+		defer a.stop()
+		log := r.cfg.Log.With("table", t.Name, "job", t.Run.Job, "step", s)
+		log.Info("step of a materialized table")
+		err := r.do(ctx, t, j, s)
+		if err == nil {
+			a.last = outcome{step: s}
+			_ = retry.Sleep(ctx, stepPoll) // Its effect may take a moment to show.
+			return
+		}
+		log.Warn("a step of a materialized table has failed", "error", err)
+		if !passes(err) && ctx.Err() == nil {
+			a.last = outcome{s, err.Error()}
+		}
+		if a.last.step == none || s == cancel { // These are repeated.
+			_ = retry.Sleep(ctx, poll)
+		}
+	})
+}

@@ -1,0 +1,264 @@
+package tablejobs
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/client/sqlcluster"
+	"github.com/flink-go/flink-go/internal/control/catalog"
+	"github.com/flink-go/flink-go/internal/control/sqljob"
+	"github.com/flink-go/flink-go/internal/leader/monitor"
+	"github.com/flink-go/flink-go/internal/sys/clip"
+	"github.com/flink-go/flink-go/internal/sys/retry"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+)
+
+const (
+	stepPoll  = 50 * time.Millisecond
+	maxReason = 2000 // bytes
+	// cancelTimeout is for the job of a check that is no longer needed.
+	cancelTimeout = 5 * time.Second
+)
+
+// observe asks for details only if a decision or the status may depend on them.
+func (s *Service) observe(ctx context.Context, r catalog.Run, jobs []rest.JobOverview) (j job, _ error) {
+	if r.Job == (core.JobID{}) || r.Ended != "" {
+		return j, nil
+	}
+	if i := slices.IndexFunc(jobs, func(o rest.JobOverview) bool { return o.ID == r.Job }); i >= 0 {
+		tasks := jobs[i].Tasks
+		j = job{exists: true, status: jobs[i].State}
+		j.runs = j.status == core.JobRunning && tasks["running"] > 0 && tasks["running"]+tasks["finished"] == tasks["total"]
+	}
+	if j.runs && r.Directory != "" && r.Edit == nil {
+		return j, nil
+	}
+	details, err := monitor.ReadJob(ctx, s.cfg.Dispatcher, r.Job)
+	if err != nil && core.KindOf(err) == core.NotFound {
+		if j, err = (job{}), nil; r.Directory != "" {
+			j.latest, err = s.cfg.LatestCheckpoint(ctx, r.Directory)
+		}
+		return j, err
+	} else if err != nil {
+		return j, err
+	}
+	j.exists, j.status, j.waiting = true, details.Status, details.Waiting
+	j.runs = j.runs && j.status == core.JobRunning
+	if f := details.Failure; f != nil {
+		j.failure = clip.Text(f.Message, maxReason)
+	}
+	if v := details.Versions; v != nil {
+		j.version, j.switching = v.Current.Number, v.Pending != nil || v.Refill != nil
+		if v.Refill != nil {
+			j.waiting = fmt.Sprintf("refill: %s; %d rows read by job %s", v.Refill.Step, v.Refill.Rows, v.Refill.Job)
+		}
+	}
+	return j, s.observeCheckpoints(ctx, r, &j)
+}
+
+func (s *Service) observeCheckpoints(ctx context.Context, r catalog.Run, j *job) error {
+	all, err := s.cfg.Client.Checkpoints(ctx, r.Job)
+	if err != nil && (!j.status.Terminal() || passes(err)) {
+		return err
+	}
+	var newest int64
+	for _, c := range []*rest.Checkpoint{all.Latest.Completed, all.Latest.Savepoint} {
+		if c == nil || c.Path == nil {
+			continue
+		}
+		if !c.Savepoint {
+			j.directory = (*c.Path)[:max(strings.LastIndexByte(*c.Path, '/'), 0)]
+		}
+		if c.ID > newest {
+			newest, j.latest, j.isSavepoint = c.ID, *c.Path, c.Savepoint
+		}
+	}
+	// The statistics begin again with a leader or a version.
+	if j.latest == "" && j.status.Terminal() && r.Directory != "" {
+		j.latest, err = s.cfg.LatestCheckpoint(ctx, r.Directory)
+		return err
+	}
+	return nil
+}
+
+func (s *Service) do(ctx context.Context, t catalog.Table, j job, what step) error {
+	switch what {
+	case submit:
+		g, err := s.cfg.Plan(ctx, sqljob.Maintaining(&t.Definition), graph.Program{Settings: t.Job.Runtime})
+		if err != nil {
+			return err
+		}
+		if t.Run.From != "" {
+			g.Restore = graph.Restore{Path: t.Run.From, Claim: true}
+		}
+		return s.submit(ctx, t.Run.Job, g)
+	case checkpoint:
+		return s.trigger(ctx, &pb.TriggerCheckpointRequest{JobId: t.Run.Job.Bytes(), Kind: "checkpoint"})
+	case stop:
+		in, key := &pb.TriggerCheckpointRequest{JobId: t.Run.Job.Bytes(), Kind: "stop"}, conf.ExecutionCheckpointingSavepointDir
+		if in.Directory = cmp.Or(t.Job.Runtime[key.Key], key.Get(s.cfg.Conf)); in.GetDirectory() == "" {
+			in.Directory = t.Run.Directory
+		}
+		if err := s.trigger(ctx, in); err != nil {
+			return err
+		}
+		_, err := s.cfg.Client.Result(ctx, t.Run.Job)
+		return err
+	case cancel:
+		err := s.cfg.Client.Cancel(ctx, t.Run.Job)
+		if err == nil {
+			_, err = s.cfg.Client.Result(ctx, t.Run.Job)
+		}
+		return err
+	case upgrade:
+		return s.upgrade(ctx, t)
+	case cleanUp:
+		return s.cleanUp(ctx, t, cmp.Or(j.latest, t.Run.From))
+	case none:
+	}
+	return nil
+}
+
+func (s *Service) submit(ctx context.Context, id core.JobID, g *graph.JobGraph) error {
+	g.ID = id
+	encoded, err := json.Marshal(g)
+	if err == nil {
+		_, err = s.cfg.Dispatcher.SubmitJob(ctx, &pb.SubmitJobRequest{JobGraph: encoded})
+	}
+	return err
+}
+
+func (s *Service) trigger(ctx context.Context, in *pb.TriggerCheckpointRequest) error {
+	in.TriggerId = rest.NewTriggerID()
+	if _, err := s.cfg.Dispatcher.TriggerCheckpoint(ctx, in); err != nil {
+		return err
+	}
+	return s.await(ctx, in.GetJobId(), in.GetTriggerId())
+}
+
+// await returns the outcome of an operation.
+func (s *Service) await(ctx context.Context, job []byte, trigger string) error {
+	for {
+		o, err := s.cfg.Dispatcher.RequestCheckpointOperation(ctx,
+			&pb.RequestCheckpointOperationRequest{JobId: job, TriggerId: trigger})
+		switch {
+		case err != nil && !passes(err):
+			return err
+		case o.GetFailure() != nil:
+			return errors.New(clip.Text(o.GetFailure().GetMessage(), maxReason))
+		case o.GetDone():
+			return nil
+		}
+		if err := retry.Sleep(ctx, stepPoll); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *Service) upgrade(ctx context.Context, t catalog.Table) error {
+	to := &t.Run.Edit.To
+	spec := sqljob.Maintaining(to)
+	if t.Run.Edit.Refills {
+		verdict, err := s.check(ctx, t)
+		if err != nil {
+			return err
+		}
+		if verdict.Refill == nil {
+			return errors.New(clip.Text(verdict.Refusal, maxReason))
+		}
+		spec.Script.Refill = verdict.Refill
+	}
+	running, err := monitor.ReadJob(ctx, s.cfg.Dispatcher, t.Run.Job)
+	if err != nil {
+		return err
+	}
+	if running.Graph == nil || running.Status.Terminal() {
+		return errors.New("its job has ended")
+	}
+	// The job keeps its settings, such as the parallelism of a rescale, unless the edit changes them.
+	settings := map[string]string{}
+	maps.Copy(settings, running.Graph.Program.Settings)
+	maps.DeleteFunc(settings, func(key, _ string) bool { return t.Job.Runtime[key] != to.Job.Runtime[key] })
+	for key, value := range to.Job.Runtime {
+		if value != t.Job.Runtime[key] {
+			settings[key] = value
+		}
+	}
+	g, err := s.cfg.Plan(ctx, spec, graph.Program{Settings: settings})
+	if err != nil {
+		return err
+	}
+	g.ID = t.Run.Job
+	in := &pb.UpgradeJobRequest{JobId: g.ID.Bytes(), TriggerId: rest.NewTriggerID()}
+	if in.JobGraph, err = json.Marshal(g); err != nil {
+		return err
+	}
+	if _, err := s.cfg.Dispatcher.UpgradeJob(ctx, in); err != nil {
+		return err
+	}
+	return s.await(ctx, in.GetJobId(), in.GetTriggerId())
+}
+
+// check has a job find out whether a refill would be exact. Only a worker has the secrets and the network for that.
+func (s *Service) check(ctx context.Context, t catalog.Table) (v sqljob.Verdict, err error) {
+	spec := sqljob.Maintaining(&t.Run.Edit.To)
+	spec.Check = &sqljob.Check{Running: sqljob.Maintaining(&t.Definition), Directory: t.Run.Directory}
+	g, err := s.cfg.Plan(ctx, spec, graph.Program{})
+	if err == nil {
+		err = s.submit(ctx, core.NewJobID(), g)
+	}
+	if err != nil {
+		return v, err
+	}
+	result, err := s.cfg.Client.Result(ctx, g.ID)
+	if err != nil {
+		ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
+		defer stop()
+		_ = s.cfg.Client.Cancel(ctx, g.ID) // Otherwise it ends by itself.
+		return v, err
+	}
+	if err := sqlcluster.Failure(result); err != nil {
+		return v, fmt.Errorf("check the refill: %w", err)
+	}
+	all, err := s.cfg.Client.Accumulators(ctx, g.ID)
+	if err != nil {
+		return v, err
+	}
+	return sqljob.VerdictOf(all)
+}
+
+// cleanUp lets the publishers of a dropped table forget what they keep for it, and deletes its last checkpoint.
+func (s *Service) cleanUp(ctx context.Context, t catalog.Table, last string) (err error) {
+	client := s.cfg.Client
+	for name := range t.Job.Subscribes {
+		topic, _ := client.Topic(ctx, name) // Without a publisher, nothing is kept.
+		for _, subscriber := range topic.Subscribers {
+			if subscriber.Job == t.Run.Job && subscriber.Name != "" {
+				err = errors.Join(err, client.ForgetSubscriber(ctx, name, subscriber.Name))
+			}
+		}
+	}
+	if last != "" {
+		in := &pb.DisposeSavepointRequest{Path: last, TriggerId: rest.NewTriggerID()}
+		_, kept := s.cfg.Dispatcher.DisposeSavepoint(ctx, in)
+		if kept == nil {
+			kept = s.await(ctx, nil, in.GetTriggerId())
+		}
+		err = errors.Join(err, kept)
+	}
+	if err != nil { // That must not keep the name in use.
+		s.cfg.Log.Warn("not all was cleaned up after a dropped table", "table", t.Name, "error", err)
+	}
+	return ctx.Err()
+}

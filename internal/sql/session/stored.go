@@ -1,0 +1,351 @@
+package session
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/internal/control/catalog"
+	"github.com/flink-go/flink-go/internal/control/sqljob"
+	"github.com/flink-go/flink-go/internal/sql/binder"
+	"github.com/flink-go/flink-go/internal/sql/syntax"
+)
+
+// store is the cluster's catalog as a binder.Store. It is read when a statement first needs it.
+type store struct {
+	// reference returns the catalog.Reference of a name, or "".
+	reference func(name string) (string, error)
+	source    func(name, text string) (*syntax.Source, error) // gives positions to a stored statement
+	names     func(viewsOnly bool) []string                   // may be nil
+
+	parsed map[string]*binder.Stored
+	found  int   // how often a name was found
+	err    error // which a binder takes for an unknown name
+}
+
+// Find implements binder.Store.
+func (s *store) Find(name string) *binder.Stored {
+	stored, known := s.parsed[name]
+	if !known {
+		var err error
+		if stored, err = s.parse(name); err != nil {
+			s.err = fmt.Errorf("look up %s in the catalog of the cluster: %s", name, err.Error())
+			return nil
+		}
+		s.parsed[name] = stored
+	}
+	if stored != nil {
+		s.found++
+	}
+	return stored
+}
+
+func (s *store) parse(name string) (*binder.Stored, error) {
+	text, err := s.reference(name)
+	if text == "" || err != nil {
+		return nil, err
+	}
+	var r catalog.Reference
+	if err := json.Unmarshal([]byte(text), &r); err != nil {
+		return nil, err
+	}
+	source, err := s.source("<"+binder.ClusterCatalog+"."+name+">", r.Statement)
+	if err != nil {
+		return nil, err
+	}
+	statements, err := syntax.Parse(source)
+	if err != nil {
+		return nil, source.Explain(err)
+	}
+	stored := &binder.Stored{Materialized: r.Materialized, Published: r.Published, Halted: r.Halted}
+	if len(statements) == 1 {
+		stored.Table, _ = statements[0].Body.(*syntax.CreateTable)
+		stored.View, _ = statements[0].Body.(*syntax.CreateView)
+	}
+	if stored.Table == nil && stored.View == nil {
+		return nil, errors.New("this release does not know its kind")
+	}
+	return stored, nil
+}
+
+// Names implements binder.Store.
+func (s *store) Names(viewsOnly bool) []string {
+	if s.names == nil {
+		return nil
+	}
+	return s.names(viewsOnly)
+}
+
+// failure returns the error that a statement has really met, given the one that it has reported.
+func (s *store) failure(reported error) error {
+	if s.err == nil {
+		return reported
+	}
+	err := s.err
+	s.err = nil
+	return err
+}
+
+// connect gives the script its store. What it looks up becomes facts, so that workers need no catalog.
+func (p *Plan) connect() {
+	p.store = &store{parsed: map[string]*binder.Stored{}}
+	p.catalog.Store, p.onCluster = p.store, p.cluster != nil
+	p.store.reference = func(name string) (string, error) {
+		key := sqljob.StoredFact(p.changes, name)
+		if p.cluster == nil {
+			return p.facts[key], nil
+		}
+		c, err := p.cluster()
+		if err != nil || c.Find(name) == nil {
+			return "", err
+		}
+		p.facts[key] = c.Find(name).Reference()
+		return p.facts[key], nil
+	}
+	p.store.source = func(name, text string) (*syntax.Source, error) {
+		s := &syntax.Source{Name: name, Text: text, Start: storedStart}
+		if n := len(p.stored); n > 0 {
+			s.Start = p.stored[n-1].Start + syntax.Pos(len(p.stored[n-1].Text)) + 1
+		}
+		p.stored = append(p.stored, s)
+		return s, nil
+	}
+	p.store.names = func(viewsOnly bool) (names []string) {
+		if p.cluster == nil {
+			return nil
+		}
+		c, err := p.cluster()
+		if err != nil {
+			p.store.err = err
+			return nil
+		}
+		for _, t := range c.Tables {
+			if t.Kind == catalog.View || !viewsOnly {
+				names = append(names, t.Name)
+			}
+		}
+		return names
+	}
+}
+
+var errNoCluster = errors.New("this statement changes the catalog of a cluster: add -m or -t")
+
+// change plans a statement that changes the cluster's catalog, and lets the later statements see its effect. plan
+// returns what it does to the tables that it names. A worker only keeps count, because its facts have the effect.
+func (p *Plan) change(plan func(*catalog.Catalog) ([]catalog.Change, error)) error {
+	defer func() { p.changes, p.store.parsed = p.changes+1, map[string]*binder.Stored{} }()
+	request := new(catalog.Request)
+	p.actions = append(p.actions, action{change: request})
+	if p.shipped {
+		return nil
+	}
+	if p.cluster == nil {
+		return errNoCluster
+	}
+	c, err := p.cluster()
+	if err != nil {
+		return err
+	}
+	changes, err := plan(c)
+	if err != nil {
+		return err
+	}
+	if p.inProject { // It only creates, and is compared with the cluster as a whole.
+		for _, change := range changes {
+			c.Set(*change.To)
+		}
+		return nil
+	}
+	if changes, err = p.withDependents(c, changes); err == nil {
+		*request, err = c.Plan(changes...)
+	}
+	return err
+}
+
+// persist plans a CREATE, ALTER or DROP of some plain tables or views of the cluster.
+func (p *Plan) persist(s syntax.Statement, names []string) error {
+	own, before := p.catalog, len(p.actions)
+	defer func() { p.catalog = own }()
+	if err := p.budget.Spend(own.Size()); err != nil {
+		return err
+	}
+	if old := p.store.Find(names[0]); old != nil && old.Materialized {
+		return fmt.Errorf("%s is a materialized table: use ALTER or DROP MATERIALIZED TABLE, or another name", names[0])
+	}
+	p.catalog = own.Draft(names)
+	if err := p.statement(s); err != nil {
+		return err
+	}
+	err := p.change(func(c *catalog.Catalog) (changes []catalog.Change, _ error) {
+		for _, name := range names {
+			ddl, isView, changed := p.catalog.Drafted(name)
+			if !changed {
+				continue
+			}
+			if ddl == "" {
+				changes = append(changes, catalog.Change{Action: catalog.Drop, Name: name})
+				continue
+			}
+			d, err := p.definePlain(c, name, ddl, isView)
+			if err != nil {
+				return nil, err
+			}
+			changes = append(changes, plainChange(c.Find(name), d))
+		}
+		return changes, nil
+	})
+	if err == nil && len(p.actions) == before+2 { // CREATE TABLE AS stores the table, and then runs its job.
+		p.actions[before].change, p.actions = p.actions[before+1].change, p.actions[:before+1]
+	}
+	return err
+}
+
+func plainChange(old *catalog.Table, d catalog.Definition) catalog.Change {
+	change := catalog.Change{Action: catalog.Create, Name: d.Name, To: &d}
+	if old != nil {
+		change.Action, d.Project = catalog.Alter, old.Project
+		if old.DDL == d.DDL && slices.Equal(old.Columns, d.Columns) {
+			change.Action = catalog.Keep
+		}
+	}
+	return change
+}
+
+// definePlain checks that a new table or view means the same to all sessions, and describes it.
+func (p *Plan) definePlain(c *catalog.Catalog, name, ddl string, isView bool) (catalog.Definition, error) {
+	d := catalog.Definition{Name: name, Kind: catalog.Plain, DDL: ddl}
+	if isView {
+		d.Kind = catalog.View
+	}
+	if syntax.MaskSecrets(ddl) != ddl {
+		return d, fmt.Errorf("%s seems to hold a secret, which the catalog does not store: %s", &d, referToSecrets)
+	}
+	if isView && len(conf.TableColumnExpansion.In(p.settings)) > 0 {
+		return d, fmt.Errorf("a stored view cannot depend on %s: RESET it, and name the columns",
+			conf.TableColumnExpansion.Key)
+	}
+	d, err := p.describePlain(c, d)
+	if err != nil && isView {
+		err = fmt.Errorf("a view of the catalog %s cannot use what lasts only for the session, so write CREATE TEMPORARY "+
+			"VIEW, or store its inputs first: %w", binder.ClusterCatalog, err)
+	}
+	return d, err
+}
+
+const referToSecrets = "write '${env:NAME}' or '${file:PATH}' in its place"
+
+// describePlain completes a definition from its DDL, as a new session would see it.
+func (p *Plan) describePlain(c *catalog.Catalog, d catalog.Definition) (catalog.Definition, error) {
+	c = c.Clone()
+	c.Set(d)
+	other := p.beside(Script{}, nil, c)
+	d.Columns, d.Inputs = nil, nil
+	other.uses = func(name, by string) {
+		if by == d.Name && !slices.Contains(d.Inputs, name) {
+			d.Inputs = append(d.Inputs, name)
+		}
+	}
+	settings, _ := other.parseSettings() // It has none.
+	columns, err := other.binder(settings).Describe(definitionsStart, []string{d.Name})
+	if err = other.store.failure(err); err != nil {
+		return d, other.explained(err)
+	}
+	for _, column := range columns {
+		d.Columns = append(d.Columns, catalog.Column{Name: column.Name, Type: column.Type.String()})
+	}
+	t := other.store.Find(d.Name).Table
+	if t == nil {
+		return d, nil
+	}
+	options := map[string]string{}
+	for _, o := range t.Options {
+		options[o.Key] = o.Value
+	}
+	d.PrimaryKey, d.Connector = nil, strings.ToLower(options["connector"])
+	for _, column := range t.PrimaryKey {
+		d.PrimaryKey = append(d.PrimaryKey, column.Path[0])
+	}
+	return d, checkPath(options)
+}
+
+// checkPath refuses a table that would be somewhere else for each process.
+func checkPath(options map[string]string) error {
+	path := options["path"]
+	if !strings.EqualFold(options["connector"], "filesystem") || path == "" || filepath.IsAbs(path) ||
+		strings.Contains(path, ":/") {
+		return nil
+	}
+	return fmt.Errorf("the path %s is relative, and the cluster has no current directory: write an absolute one",
+		syntax.Quote(path))
+}
+
+// beside returns the empty plan of another session, which sees the catalog c.
+func (p *Plan) beside(script Script, settings map[string]string, c *catalog.Catalog) *Plan {
+	script.Storage = p.storage
+	script.Catalog = func() (*catalog.Catalog, error) { return c, nil }
+	script.Topic = func(name string) (string, error) {
+		schema, err := p.topic(name)
+		if errors.Is(err, binder.ErrNoTopic) {
+			err = nil
+		}
+		return schema, err
+	}
+	other := newPlan(script, settings)
+	other.budget = p.budget
+	return other
+}
+
+// withDependents plans again what uses the changed tables. It adds the changes that follow, or refuses by name.
+func (p *Plan) withDependents(c *catalog.Catalog, changes []catalog.Change) ([]catalog.Change, error) {
+	next := c.Clone()
+	var affected, edited []string // The latter are plain tables and views, of which jobs have copies.
+	for _, change := range changes {
+		if change.To == nil || change.Action == catalog.Keep {
+			continue
+		}
+		next.Set(*change.To)
+		affected = append(affected, c.Downstream(change.Name)...)
+		if change.To.Kind != catalog.Materialized {
+			edited = append(edited, change.Name)
+		}
+	}
+	if err := next.Sort(); err != nil {
+		return nil, err
+	}
+	for _, t := range slices.Clone(next.Tables) {
+		named := slices.ContainsFunc(changes, func(change catalog.Change) bool { return change.Name == t.Name })
+		if named || !slices.Contains(affected, t.Name) {
+			continue
+		}
+		follows := slices.ContainsFunc(t.Inputs, func(name string) bool { return slices.Contains(edited, name) })
+		if follows && t.Kind != catalog.Materialized {
+			edited = append(edited, t.Name)
+		}
+		change, err := p.planAgain(next, &t, follows)
+		if err != nil {
+			return nil, fmt.Errorf("the edit would break %s: %w", &t, err)
+		}
+		if change.To.Digest() != t.Digest() {
+			next.Set(*change.To)
+			changes = append(changes, change)
+		}
+	}
+	return changes, nil
+}
+
+// planAgain returns the change that a table needs in c. Unless it follows, a materialized one is only checked.
+func (p *Plan) planAgain(c *catalog.Catalog, t *catalog.Table, follows bool) (catalog.Change, error) {
+	if t.Kind != catalog.Materialized {
+		d, err := p.describePlain(c, t.Definition)
+		return plainChange(t, d), err
+	}
+	m, err := p.planTable(c, sqljob.Maintaining(&t.Definition).Script, t.Job.Settings, nil)
+	if err != nil || !follows {
+		return catalog.Change{To: &t.Definition}, err
+	}
+	return m.replacing(t)
+}
