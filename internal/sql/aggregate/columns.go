@@ -1,7 +1,6 @@
 package aggregate
 
 import (
-	"math/bits"
 	"reflect"
 	"slices"
 
@@ -32,6 +31,12 @@ type Column interface {
 	Combine(steps []Step)
 	// Result is Call.Result for a group.
 	Result(group int) (vector.Value, error)
+}
+
+// Totaler is a Column with a faster way to add rows if all belong to the first group.
+type Totaler interface {
+	// AddAll adds n values, none of which is NULL, or reports false.
+	AddAll(n int, arg *vector.Vector) bool
 }
 
 // HasColumn reports whether NewColumn supports the call.
@@ -76,6 +81,11 @@ func (c *countColumn) Add(groups []int32, _ *vector.Vector) {
 	}
 }
 
+func (c *countColumn) AddAll(n int, _ *vector.Vector) bool {
+	c.at[0] += int64(n)
+	return true
+}
+
 func (*countColumn) Types() []types.Type { return repeated(types.BigInt, 1) }
 
 func (c *countColumn) Partials(columns []vector.Vector, from, to int) []vector.Vector {
@@ -103,79 +113,6 @@ func newSumColumn(c *Call) Column {
 		return &floatSumColumn{call: c}
 	}
 	return &exactSumColumn{call: c}
-}
-
-// wideSum is a sum of n values: a signed number of 128 bits, and how often it has wrapped around.
-type wideSum struct{ n, low, high, wraps int64 }
-
-func (s *wideSum) add(n, low, high int64) {
-	sum, carry := bits.Add64(uint64(s.low), uint64(low), 0)
-	next := s.high + high + int64(carry)
-	if (s.high^next)&(high^next) < 0 {
-		s.wraps += high>>63 | 1
-	}
-	s.n, s.low, s.high = s.n+n, int64(sum), next
-}
-
-type exactSumColumn struct {
-	cells[wideSum]
-	call *Call
-	one  Accumulator
-}
-
-func (c *exactSumColumn) Add(groups []int32, arg *vector.Vector) {
-	at, lows := c.at, arg.Ints[:len(groups)]
-	if arg.Class == vector.Wide {
-		highs := arg.High[:len(groups)]
-		for i, g := range groups {
-			at[g].add(1, lows[i], highs[i])
-		}
-		return
-	}
-	for i, g := range groups {
-		s := &at[g]
-		low, carry := bits.Add64(uint64(s.low), uint64(lows[i]), 0)
-		s.n, s.low, s.high = s.n+1, int64(low), s.high+lows[i]>>63+int64(carry)
-	}
-}
-
-func (*exactSumColumn) Types() []types.Type { return repeated(types.BigInt, 4) }
-
-func (c *exactSumColumn) Partials(columns []vector.Vector, from, to int) []vector.Vector {
-	n, low := resized(&columns[0].Ints, to-from), resized(&columns[1].Ints, to-from)
-	high, wraps := resized(&columns[2].Ints, to-from), resized(&columns[3].Ints, to-from)
-	for i, s := range c.at[from:to] {
-		n[i], low[i], high[i], wraps[i] = s.n, s.low, s.high, s.wraps
-	}
-	return columns[4:]
-}
-
-func (c *exactSumColumn) Merge(groups []int32, columns []vector.Vector) []vector.Vector {
-	n, low, high, wraps := columns[0].Ints, columns[1].Ints, columns[2].Ints, columns[3].Ints
-	for i, g := range groups {
-		c.at[g].add(n[i], low[i], high[i])
-		c.at[g].wraps += wraps[i]
-	}
-	return columns[4:]
-}
-
-func (c *exactSumColumn) Result(group int) (vector.Value, error) {
-	s := c.at[group]
-	c.one = Accumulator{N: s.n, A: s.low, B: s.high}
-	if s.wraps != 0 {
-		count(&c.one.more().Counts, carried, s.wraps)
-	}
-	return c.call.Result(&c.one)
-}
-
-// appendPartial is for values of 64 bits, whose sum never wraps around.
-func (c *exactSumColumn) appendPartial(dst []byte, group int) []byte {
-	s := &c.at[group]
-	dst = vector.PackInt(dst, s.n)
-	if s.n == 0 {
-		return dst
-	}
-	return vector.PackInt(vector.PackInt(dst, s.low), s.high)
 }
 
 // compensatedSum is a sum of n floats, its rounding error, and apart from them the infinities and NaNs.

@@ -15,15 +15,6 @@ func (c *countColumn) Combine(steps []Step) {
 	}
 }
 
-func (c *exactSumColumn) Combine(steps []Step) {
-	at := c.at
-	for _, s := range steps {
-		sum, later := at[s.Earlier], &at[s.Later]
-		sum.add(later.n, later.low, later.high)
-		at[s.To] = wideSum{sum.n, sum.low, sum.high, sum.wraps + later.wraps}
-	}
-}
-
 func (c *floatSumColumn) Combine(steps []Step) {
 	at := c.at
 	for _, s := range steps {

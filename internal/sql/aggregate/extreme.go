@@ -211,6 +211,8 @@ func (c *extremeColumn) Add(groups []int32, arg *vector.Vector) {
 		case best.n == 0:
 		case arg.Class == vector.Strings:
 			order = strings.Compare(arg.Strs[i], best.Str)
+		case arg.Class == vector.Floats:
+			order = -cmp.Compare(-arg.Floats[i], -best.Float) // NaN is the greatest
 		default:
 			order = vector.Compare(arg.Class, arg.Get(i), best.Value)
 		}

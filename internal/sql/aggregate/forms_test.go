@@ -203,6 +203,15 @@ func TestColumnsAgreeWithAdding(t *testing.T) {
 		s.check(t, "in a column", 0, whole.Result)
 		s.check(t, "in merged columns", 0, merged.Result)
 
+		if total, ok := s.NewColumn().(Totaler); ok && !slices.Contains(groups, testGroups) {
+			all := s
+			all.groups = make([]int32, len(groups))
+			total.(Column).Grow(testGroups)
+			if total.AddAll(len(groups), &s.batch.Columns[0]) {
+				all.check(t, "as one total", 0, total.(Column).Result)
+			}
+		}
+
 		single, combined := make([]int32, len(groups)), s.NewColumn()
 		var steps []Step
 		for row, group := range slices.Backward(groups) {

@@ -2,6 +2,7 @@ package expr
 
 import (
 	"math"
+	"math/bits"
 
 	"github.com/flink-go/flink-go/internal/sql/calendar"
 	"github.com/flink-go/flink-go/internal/sql/decimal"
@@ -139,7 +140,7 @@ func arithmeticKernel(c *call) kernel {
 	case c.Type.IsInteger() && c.Name == "%":
 		return c.remainders
 	case c.Type.IsInteger(), isInterval(a) && !b.IsFloat():
-		return integerKernel(c)
+		return c.integers
 	case a.IsTimestamp() && b.Kind == types.IntervalDayTime:
 		sign := 1 - 2*bit(c.Name == "-")
 		return func(in []*vector.Vector, out *vector.Vector) {
@@ -197,42 +198,74 @@ func floatKernel(op byte, single bool) kernel {
 	}
 }
 
-func integerKernel(c *call) kernel {
-	op, spare := c.Name[0], spareBits(c.Type)&63
-	return func(in []*vector.Vector, out *vector.Vector) {
-		result := out.Ints
-		a, b := in[0].Ints[:len(result)], in[1].Ints[:len(result)]
-		store := func(i int, x int64, overflowed bool) {
-			if result[i] = x << spare >> spare; (overflowed || result[i] != x) && c.reach(i) {
-				c.overflow()
-			}
-		}
-		switch op {
-		case '+':
-			for i := range result {
-				x := a[i] + b[i]
-				store(i, x, (a[i]^x)&(b[i]^x) < 0)
-			}
-		case '-':
-			for i := range result {
-				x := a[i] - b[i]
-				store(i, x, (a[i]^b[i])&(a[i]^x) < 0)
-			}
-		case '*':
-			for i := range result {
-				x := decimal.Mul64(a[i], b[i])
-				store(i, x.Lo, !x.IsInt64())
-			}
-		default:
-			for i := range result {
-				if b[i] != 0 {
-					store(i, a[i]/b[i], b[i] == -1 && a[i] == math.MinInt64)
-				} else if c.reach(i) {
-					c.fail(errDivisionByZero)
-				}
-			}
+// integers computes +, -, * and /. It looks for overflows row by row only if the batch may have one.
+func (c *call) integers(in []*vector.Vector, out *vector.Vector) {
+	op, spare, result := c.Name[0], spareBits(c.Type)&63, out.Ints
+	a, b := in[0].Ints[:len(result)], in[1].Ints[:len(result)]
+	if op != '/' && uncheckedIntegers(op, result, a, b) && fitBits(result, 64-spare) {
+		return
+	}
+	store := func(i int, x int64, overflowed bool) {
+		if result[i] = x << spare >> spare; (overflowed || result[i] != x) && c.reach(i) {
+			c.overflow()
 		}
 	}
+	for i := range result {
+		switch {
+		case op == '+':
+			x := a[i] + b[i]
+			store(i, x, (a[i]^x)&(b[i]^x) < 0)
+		case op == '-':
+			x := a[i] - b[i]
+			store(i, x, (a[i]^b[i])&(a[i]^x) < 0)
+		case op == '*':
+			x := decimal.Mul64(a[i], b[i])
+			store(i, x.Lo, !x.IsInt64())
+		case b[i] != 0:
+			store(i, a[i]/b[i], b[i] == -1 && a[i] == math.MinInt64)
+		case c.reach(i):
+			c.fail(errDivisionByZero)
+		}
+	}
+}
+
+// uncheckedIntegers computes +, - or *, and reports whether it is sure that no result has overflowed 64 bits.
+func uncheckedIntegers(op byte, result, a, b []int64) bool {
+	var signs int64
+	a, b = a[:len(result)], b[:len(result)]
+	switch op {
+	case '+':
+		for i, x := range a {
+			y := b[i]
+			result[i], signs = x+y, signs|(x^(x+y))&(y^(x+y))
+		}
+	case '-':
+		for i, x := range a {
+			y := b[i]
+			result[i], signs = x-y, signs|(x^y)&(x^(x-y))
+		}
+	default:
+		var first, second int64 // the bits of their magnitudes
+		for i, x := range a {
+			y := b[i]
+			result[i], first, second = x*y, first|(x^x>>63), second|(y^y>>63)
+		}
+		return bits.Len64(uint64(first))+bits.Len64(uint64(second)) < 63
+	}
+	return signs >= 0
+}
+
+// fitBits reports whether all values are signed integers of so many bits.
+func fitBits(values []int64, width uint) bool {
+	if width == 64 {
+		return true
+	}
+	var all uint64
+	half := int64(1) << (width - 1)
+	for _, x := range values {
+		all |= uint64(x + half)
+	}
+	return all>>width == 0
 }
 
 func (c *call) remainders(in []*vector.Vector, out *vector.Vector) {
