@@ -42,9 +42,11 @@ func newAccumulators(c *aggregate.Call) *accumulators {
 // add adds each row to its group. A row that the call ignores goes to the spare group after the others.
 func (a *accumulators) add(b *vector.Batch, groups []int32, spare int) {
 	var arg *vector.Vector
+	whole := spare == 1 && a.call.Filter < 0 // all rows go to one group
 	for _, column := range slices.Backward(a.call.Args) {
-		if arg = &b.Columns[column]; !a.call.KeepNulls {
-			groups = a.ignore(groups, arg.Nulls, int32(spare))
+		arg = &b.Columns[column]
+		if len(arg.Nulls) > 0 && !a.call.KeepNulls {
+			groups, whole = a.ignore(groups, arg.Nulls, int32(spare)), false
 		}
 	}
 	if a.call.Filter >= 0 {
@@ -55,7 +57,9 @@ func (a *accumulators) add(b *vector.Batch, groups []int32, spare int) {
 		}
 		groups = a.ignore(a.selected, filter.Nulls, int32(spare))
 	}
-	a.Add(groups, arg)
+	if total, ok := a.Column.(aggregate.Totaler); !ok || !whole || !total.AddAll(b.Len, arg) {
+		a.Add(groups, arg)
+	}
 }
 
 func (a *accumulators) ignore(groups []int32, nulls []bool, spare int32) []int32 {
@@ -116,6 +120,11 @@ func (g *groups) hasRoom(rows int) bool {
 
 // insert returns the group of each row.
 func (g *groups) insert(b *vector.Batch) []int32 {
+	if len(g.columns) == 0 && g.keys.len == 1 {
+		g.index.rows = sized(g.index.rows, b.Len)
+		clear(g.index.rows)
+		return g.index.rows
+	}
 	g.hash(b)
 	rows := g.index.insert(&g.hasher, 0, g.store)
 	for _, a := range g.accumulators {

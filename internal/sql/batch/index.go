@@ -88,6 +88,8 @@ type index struct {
 
 	rows  []int32
 	fresh []int32
+	// touched keeps the compiler from dropping the reads of prefetch.
+	touched uint64
 }
 
 // slotsFor leaves small tables emptier, where that costs no cache misses and saves mispredicted branches.
@@ -118,8 +120,22 @@ func (x *index) reserve(keys int) {
 	}
 }
 
+// prefetch reads the first slot of each hash in a large index. Without a branch between them, the cache misses overlap.
+func (x *index) prefetch(hashes []uint64) {
+	const cachedSlots = 1 << 15
+	if len(x.slots) <= cachedSlots {
+		return
+	}
+	var sum uint64
+	for _, hash := range hashes {
+		sum += x.slots[hash>>(x.shift&63)]
+	}
+	x.touched = sum
+}
+
 // find returns the row of each key of the batch that h has hashed, or -1. The result is valid until the next call.
 func (x *index) find(h *hasher) []int32 {
+	x.prefetch(h.hashes)
 	x.rows = sized(x.rows, len(h.hashes))
 	rows, slots, shift, mask := x.rows, x.slots, x.shift&63, uint64(len(x.slots)-1)
 	for i, hash := range h.hashes {
@@ -143,6 +159,7 @@ func (x *index) find(h *hasher) []int32 {
 // first on. Otherwise store must append the given rows of the batch to the table.
 func (x *index) insert(h *hasher, first int32, store func(rows []int32)) []int32 {
 	x.reserve(x.count + len(h.hashes))
+	x.prefetch(h.hashes)
 	x.rows, x.fresh = sized(x.rows, len(h.hashes)), x.fresh[:0]
 	rows, slots, shift, mask := x.rows, x.slots, x.shift&63, uint64(len(x.slots)-1)
 	for i, hash := range h.hashes {

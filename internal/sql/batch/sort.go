@@ -126,6 +126,12 @@ func (s *sorter) finish() *sorted {
 	return s.onDisk(s.runs[0])
 }
 
+// close frees the memory and the disk space of rows that have been read.
+func (s *sorter) close() {
+	s.memory.resize(0)
+	s.task.Check(s.file.Close())
+}
+
 func (s *sorter) onDisk(r *run) *sorted {
 	return &sorted{task: s.task, types: s.types, len: r.len(), run: r}
 }

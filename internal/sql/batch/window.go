@@ -4,14 +4,13 @@ import (
 	"math"
 	"slices"
 
-	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/logical"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
-// Window computes window functions. It sorts its input, and reads it with cursors: for the current row, for the ends of
-// its partition, peers and frame, and for each LAG. So neither a partition nor a frame has to fit into memory.
-type Window struct {
+// sortedWindow computes any window functions. It reads its sorted input with cursors: for the current row, for the ends
+// of its partition, peers and frame, and for each LAG. So neither a partition nor a frame has to fit into memory.
+type sortedWindow struct {
 	task       *Task
 	node       *logical.Node
 	op         logical.Over
@@ -19,25 +18,26 @@ type Window struct {
 	aggregates *frameAggregates
 }
 
-// NewWindow returns the operator of a logical.Over.
-func NewWindow(task *Task, n *logical.Node) *Window {
+// framesPartitions reports whether each frame is a whole partition.
+func framesPartitions(op logical.Over) bool {
+	f := op.Frame
+	return f.Start == math.MinInt64 && f.End == math.MaxInt64 || !f.Rows && len(op.Order) == 0
+}
+
+func newSortedWindow(task *Task, n *logical.Node) *sortedWindow {
 	op, of := n.Op.(logical.Over), n.Inputs[0].Types()
-	var calls []aggregate.Call
-	for _, c := range op.Calls {
-		if c.IsResolved() {
-			calls = append(calls, c.Call)
-		}
+	w := &sortedWindow{task: task, node: n, op: op, sorter: newSorter(task, of, grouped(op.Keys, op.Order...))}
+	w.aggregates = &frameAggregates{
+		task: task, calls: aggregatesOf(op), slides: op.Frame.Start != math.MinInt64, watched: true,
 	}
-	w := &Window{task: task, node: n, op: op, sorter: newSorter(task, of, grouped(op.Keys, op.Order...))}
-	w.aggregates = &frameAggregates{task: task, calls: calls, slides: op.Frame.Start != math.MinInt64, watched: true}
-	if !w.aggregates.slides && (op.Frame.End == math.MaxInt64 || !op.Frame.Rows && len(op.Order) == 0) {
+	if framesPartitions(op) {
 		w.aggregates.sortValues(of, op.Keys, w.sorter)
 	}
 	return w
 }
 
 // Add implements Operator.
-func (w *Window) Add(b *vector.Batch) {
+func (w *sortedWindow) Add(b *vector.Batch) {
 	w.sorter.add(b)
 	w.aggregates.add(b)
 }
@@ -49,7 +49,7 @@ type place struct {
 }
 
 // peerKeys returns the columns in which peers agree, or nil if no call asks for peers.
-func (w *Window) peerKeys() (keys []int) {
+func (w *sortedWindow) peerKeys() (keys []int) {
 	f := w.op.Frame
 	if slices.ContainsFunc(w.op.Calls, func(c logical.OverCall) bool {
 		if c.IsResolved() {
@@ -65,7 +65,7 @@ func (w *Window) peerKeys() (keys []int) {
 }
 
 // Finish implements Operator.
-func (w *Window) Finish() {
+func (w *sortedWindow) Finish() {
 	rows := w.sorter.finish()
 	w.aggregates.begin(rows)
 	width, out := len(rows.types), vector.NewBatch(w.node.Types())

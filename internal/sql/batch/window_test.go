@@ -131,6 +131,13 @@ func TestSortOfManyRowsAgreesWithSortKeys(t *testing.T) {
 func (r *trial) over() logical.Over {
 	op := logical.Over{Keys: r.keys(), Order: r.order(2), Frame: logical.Frame{Rows: r.IntN(2) == 0}}
 	distances := []int64{0}
+	if r.IntN(6) == 0 {
+		op.Order, op.Frame = nil, logical.Frame{Start: math.MinInt64}
+		for _, c := range r.calls(2) {
+			op.Calls = append(op.Calls, logical.OverCall{Call: c})
+		}
+		return op
+	}
 	if !op.Frame.Rows && r.IntN(2) == 0 {
 		op.Order = []logical.SortKey{{Column: 2 * r.IntN(3), Descending: r.IntN(2) == 0, NullsLast: r.IntN(2) == 0}}
 		op.Frame.Floats = columnTypes[op.Order[0].Column].IsFloat()
