@@ -22,6 +22,9 @@ type Source struct {
 	Faults       []string // in the connector's options
 }
 
+// EndSourceWhen sets sources.Spec.Enough of a source.
+func (n *Node) EndSourceWhen(enough func(subtask int) bool) { n.source.Enough = enough }
+
 // From adds a source and returns its stream.
 func (p *Plan) From(src *Source) *Stream {
 	name := cleanName(src.Name, "Source")

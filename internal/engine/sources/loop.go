@@ -31,6 +31,9 @@ func New[P any](op *operator.Context, spec *Spec, t *records.Type, out any, pace
 	if t.HasRows() {
 		l.indirect.furtherRows = &n.furtherRows
 	}
+	if spec.Enough != nil {
+		l.indirect.enough = func() bool { return spec.Enough(op.Subtask) }
+	}
 	if spec.Strategy != nil {
 		l.millis, _ = spec.Strategy.Millis.(func(P) int64)
 	}
@@ -59,7 +62,7 @@ type loop[P any] struct {
 
 func (n *loop[P]) read(reader Reader, limit int, clock *Clock, simple bool) outcome {
 	r, ok := reader.(recordReader[P])
-	if !ok || n.indirect.zero != nil || n.indirect.furtherRows != nil {
+	if !ok || n.indirect.zero != nil || n.indirect.furtherRows != nil || n.indirect.enough != nil {
 		n.indirect.typed = r
 		n.indirect.feed, _ = reader.(*Feed)
 		r = &n.indirect
@@ -135,16 +138,20 @@ func (n *loop[P]) readTimed(r recordReader[P], limit int, clock *Clock) outcome 
 	return outcome{Records: limit}
 }
 
-// indirectReader keeps rare cases out of the loops: it zeroes the slot, it counts the rows of a records.Rows, and it
-// reads a feed, which has no type.
+// indirectReader keeps rare cases out of the loops: it zeroes the slot, it counts the rows of a records.Rows, it ends
+// early, and it reads a feed, which has no type.
 type indirectReader[P any] struct {
 	typed       recordReader[P]
 	feed        *Feed
 	zero        func(v any) // nil if the slot stays as it is
 	furtherRows *int64
+	enough      func() bool // or nil
 }
 
 func (r *indirectReader[P]) Next(v P) (ts int64, s Status, err error) {
+	if r.enough != nil && r.enough() {
+		return 0, End, nil
+	}
 	if r.feed != nil {
 		ts, s = r.feed.next(v)
 	} else {

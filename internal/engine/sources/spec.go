@@ -15,6 +15,9 @@ type Spec struct {
 	OpenSubtask func(*function.RuntimeContext) (Subtask, error) // may be nil
 	Owner       func(s Split, parallelism int) int              // may be nil
 
+	// Enough, if it is set, reports that a subtask's further records are not needed. Its readers then end.
+	Enough func(subtask int) bool
+
 	Strategy *Strategy // nil: the source assigns no event time
 	Link     *Link
 	// Watermarks is that of the stream.Source, whose type depends on the records.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/deprecated"
+	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
 )
 
@@ -141,17 +142,23 @@ func TypeOf(c *Column) Type {
 // Statistics are what a footer says about a column chunk.
 type Statistics struct {
 	// Limits has two values: none in the chunk is below the first or above the second. It is nil if they are unknown.
-	Limits   *Values
-	Nulls    int64
-	Distinct int64 // 0 if unknown
+	Limits *Values
+	// Exact says that both are values of the chunk.
+	Exact      bool
+	Nulls      int64 // a lower bound, unless NullsKnown
+	NullsKnown bool
+	Distinct   int64 // 0 if unknown
 }
 
 // Statistics returns those of a leaf. It leaves out the limits of types whose order writers have got wrong, and of
 // floating-point numbers, which ignore NaN.
 func (f *File) Statistics(group *RowGroup, c *Column) Statistics {
 	stored, t := &group.Columns[c.Index()].MetaData.Statistics, TypeOf(c)
-	s := Statistics{Nulls: stored.NullCount, Distinct: stored.DistinctCount}
+	s := Statistics{Nulls: max(stored.NullCount, 0), Distinct: stored.DistinctCount}
 	low, high := stored.MinValue, stored.MaxValue
+	// A chunk without any statistics has the count 0 too. In a nested column, writers differ in what they count.
+	counted := stored.NullCount > 0 || stored.NullCount == 0 && len(high)+len(stored.Max) > 0
+	s.NullsKnown = counted && len(c.Path()) == 1 || c.MaxDefinitionLevel() == 0
 	switch t.Physical {
 	case Int32, Int64:
 		if low == nil && high == nil && !t.Unsigned {
@@ -168,6 +175,11 @@ func (f *File) Statistics(group *RowGroup, c *Column) Statistics {
 	if whole && len(high) > 0 && (len(low) > 0 || t.Logical != Decimal) {
 		data := append(append([]byte(nil), low...), high...)
 		s.Limits = &Values{Data: data, Width: t.Width, Offsets: []uint32{0, uint32(len(low)), uint32(len(data))}}
+		// Writers cut long strings, and older ones do not say so. Only the order of signed integers needs no declaration.
+		signed := (t.Physical == Int32 || t.Physical == Int64) && !t.Unsigned
+		isExact := func(flag thrift.Null[bool]) bool { return flag.Valid && flag.V || !flag.Valid && signed }
+		s.Exact = isExact(stored.IsMinValueExact) && isExact(stored.IsMaxValueExact) &&
+			(signed || len(f.Metadata().ColumnOrders) > 0)
 	}
 	return s
 }

@@ -64,8 +64,12 @@ const (
 // keyValuePaths are the field IDs that lead to the key-value metadata of the file and of its column chunks.
 var keyValuePaths = [][]int64{{5}, {4, 1, 3, 8}}
 
+// statisticsPath leads to the statistics of the column chunks.
+var statisticsPath = []int64{4, 1, 3, 12}
+
 // withAllValues gives an empty value to each key-value pair that has none. The format allows those, but the library
-// refuses the file. It panics if the footer is damaged.
+// refuses the file. Statistics without a count of nulls get -1, which the library would read as 0. It panics if the
+// footer is damaged.
 func withAllValues(footer []byte) []byte {
 	w := footerWalker{in: footer}
 	w.value(thriftStruct)
@@ -137,13 +141,15 @@ func (w *footerWalker) value(kind byte) {
 
 func (w *footerWalker) fields() {
 	const keyField, emptyNextField = 1, "\x18\x00"
+	const nullCountField, unknownNullCount = 3, "\x06\x06\x01" // its type, its ID and -1
 	var id, count int64
+	countsNulls := false
 	for delta, kind := w.nibbles(); kind != thriftStop; delta, kind = w.nibbles() {
 		id += int64(delta)
 		if delta == 0 {
 			id = int64(w.varint() >> 1) // zigzag, and positive
 		}
-		count++
+		count, countsNulls = count+1, countsNulls || id == nullCountField
 		if kind > thriftFalse { // a bool is in its field's type
 			w.path = append(w.path, id)
 			w.value(kind)
@@ -151,7 +157,16 @@ func (w *footerWalker) fields() {
 		}
 	}
 	isPath := func(path []int64) bool { return slices.Equal(path, w.path) }
-	if stop := w.at - 1; count == 1 && id == keyField && slices.ContainsFunc(keyValuePaths, isPath) {
-		w.out, w.copied = append(append(w.out, w.in[w.copied:stop]...), emptyNextField...), stop
+	switch {
+	case count == 1 && id == keyField && slices.ContainsFunc(keyValuePaths, isPath):
+		w.addField(emptyNextField)
+	case !countsNulls && isPath(statisticsPath):
+		w.addField(unknownNullCount)
 	}
+}
+
+// addField adds one to the struct that has just ended.
+func (w *footerWalker) addField(field string) {
+	stop := w.at - 1
+	w.out, w.copied = append(append(w.out, w.in[w.copied:stop]...), field...), stop
 }

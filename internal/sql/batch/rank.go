@@ -3,6 +3,7 @@ package batch
 import (
 	"slices"
 
+	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/logical"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -85,10 +86,37 @@ const (
 	minGarbage = 4 * segmentRows
 )
 
-// RanksLocally reports whether a Rank keeps so few rows that it runs after a LocalRank.
-func RanksLocally(op logical.Rank) bool {
-	return op.Last <= maxLocalRankByKey || len(op.Keys) == 0 && op.Last <= maxLocalRank
+// isLimit reports whether a Rank takes the rows that come first.
+func isLimit(op logical.Rank) bool {
+	return len(op.Keys)+len(op.Order) == 0 && op.Last != logical.Unlimited
 }
+
+// RanksLocally reports whether a Rank keeps so few rows that each subtask can drop some before their exchange.
+func RanksLocally(op logical.Rank) bool {
+	return op.Last <= maxLocalRankByKey || len(op.Keys) == 0 && op.Last <= maxLocalRank || isLimit(op)
+}
+
+// Limit passes on the first rows of one subtask.
+type Limit struct {
+	task *Task
+	left int64
+	view vector.Batch
+}
+
+// Add implements Operator.
+func (l *Limit) Add(b *vector.Batch) {
+	if n := min(int64(b.Len), l.left); n > 0 {
+		l.left -= n
+		l.view.Slice(b, 0, int(n))
+		l.task.Emit(&l.view)
+	}
+}
+
+// IsFull reports whether it wants no more rows.
+func (l *Limit) IsFull() bool { return l.left == 0 }
+
+// Finish implements Operator.
+func (*Limit) Finish() {}
 
 // LocalRank drops the rows of one subtask that cannot be among the first of their key, before their exchange. It
 // compares a row with the last that it keeps for the key before it copies it. It emits its rows, in the order of their
@@ -111,9 +139,12 @@ type LocalRank struct {
 	candidates []int32
 }
 
-// NewLocalRank returns the step before the exchange of a Rank that RanksLocally.
-func NewLocalRank(task *Task, n *logical.Node) *LocalRank {
+// NewLocalRank returns the step before the exchange of a Rank that RanksLocally: a Limit or a LocalRank.
+func NewLocalRank(task *Task, n *logical.Node) Operator {
 	op, of := n.Op.(logical.Rank), n.Inputs[0].Types()
+	if isLimit(op) {
+		return &Limit{task: task, left: op.Last}
+	}
 	return &LocalRank{
 		task: task, types: of, keys: op.Keys, limit: int(op.Last), groups: newGroups(task, of, op.Keys, nil),
 		order:  rowOrder{rows: newSegments(of), keys: op.Order, latestFirst: latestFirst(op), lastOnTop: true},
@@ -148,6 +179,21 @@ func (r *LocalRank) Add(b *vector.Batch) {
 	for k, i := range slices.Backward(r.candidates) { // if later rows are better, as often by time, most are refused
 		r.offer(groups[i], rankedRow{r.words[i], int32(first + k)})
 	}
+}
+
+// Bound returns the values of the first sort key that can still be among the first rows, once it has enough of those.
+// It is for a Rank without keys.
+func (r *LocalRank) Bound() (b connect.Bound, ok bool) {
+	if r.kept == 0 || r.kept < r.limit {
+		return b, false
+	}
+	k := r.order.keys[0]
+	b.Min, b.Max, b.KeepsNulls = vector.Value{Null: true}, r.order.rows.columns[k.Column].get(r.heaps[0].row), !k.NullsLast
+	ok = !b.Max.Null
+	if k.Descending {
+		b.Min, b.Max = b.Max, b.Min
+	}
+	return b, ok
 }
 
 func (r *LocalRank) heap(group int) []rankedRow { return r.heaps[group*r.limit:][:r.counts[group]] }

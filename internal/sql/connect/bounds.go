@@ -37,7 +37,7 @@ func (f *filesystem) wantsPartition(location string) bool {
 			return false
 		}
 		x, err := f.partitionValue(c, plainPath(location)) // reading the file reports an error
-		return err == nil && (x.Null || b.excludes(vector.ClassOf(c.Type), x, x))
+		return err == nil && (x.Null && !b.KeepsNulls || b.excludes(vector.ClassOf(c.Type), x, x))
 	})
 }
 
@@ -52,7 +52,7 @@ func boundsCost(bounds []Bound) int {
 	return 0
 }
 
-// selector has the memory to apply bounds to a vector of the class Ints.
+// selector has the memory to apply bounds to a vector of the class Ints or Floats.
 type selector struct {
 	kept []int32
 	keep []bool
@@ -60,6 +60,10 @@ type selector struct {
 
 // within returns the indexes of the values within all bounds. They are valid until the next call.
 func (s *selector) within(bounds []Bound, v *vector.Vector) []int32 {
+	keepsNulls := !slices.ContainsFunc(bounds, func(b Bound) bool { return !b.KeepsNulls })
+	if v.Class == vector.Floats || keepsNulls && len(v.Nulls) > 0 {
+		return s.withinRanges(bounds, v, keepsNulls)
+	}
 	low, high := int64(math.MinInt64), int64(math.MaxInt64)
 	s.keep = s.keep[:0]
 	for i := range bounds {
@@ -98,6 +102,33 @@ func (s *selector) within(bounds []Bound, v *vector.Vector) []int32 {
 	return kept[:n]
 }
 
+// withinRanges is within without the tests. It keeps NaN.
+func (s *selector) withinRanges(bounds []Bound, v *vector.Vector, keepsNulls bool) []int32 {
+	low, high := vector.Value{Int: math.MinInt64, Float: math.Inf(-1)}, vector.Value{Int: math.MaxInt64, Float: math.Inf(1)}
+	for _, b := range bounds {
+		if !b.Min.Null {
+			low.Int, low.Float = max(low.Int, b.Min.Int), max(low.Float, b.Min.Float)
+		}
+		if !b.Max.Null {
+			high.Int, high.Float = min(high.Int, b.Max.Int), min(high.Float, b.Max.Float)
+		}
+	}
+	s.kept = slices.Grow(s.kept[:0], v.Len())[:v.Len()]
+	n := 0
+	for i := range s.kept {
+		s.kept[n] = int32(i)
+		switch {
+		case v.IsNull(i):
+			n += oneIf(keepsNulls)
+		case v.Class == vector.Floats:
+			n += 1 - (oneIf(v.Floats[i] < low.Float) | oneIf(v.Floats[i] > high.Float))
+		default:
+			n += oneIf(v.Ints[i] >= low.Int) & oneIf(v.Ints[i] <= high.Int)
+		}
+	}
+	return s.kept[:n]
+}
+
 // marks returns keep, which starts as all true.
 func (s *selector) marks(n int) []bool {
 	if len(s.keep) == 0 {
@@ -128,9 +159,10 @@ func compact[T any](s []T, kept []int32) []T {
 	return s[:len(kept)]
 }
 
-// compactVector is compact for a vector of the class Ints.
+// compactVector is compact for a vector of the class Ints or Floats.
 func compactVector(v *vector.Vector, kept []int32) {
-	if v.Ints, v.Nulls = compact(v.Ints, kept), compact(v.Nulls, kept); !slices.Contains(v.Nulls, true) {
+	v.Ints, v.Floats, v.Nulls = compact(v.Ints, kept), compact(v.Floats, kept), compact(v.Nulls, kept)
+	if !slices.Contains(v.Nulls, true) {
 		v.Nulls = v.Nulls[:0]
 	}
 }

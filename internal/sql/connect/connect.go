@@ -3,6 +3,7 @@
 package connect
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -42,6 +43,8 @@ type Table struct {
 	// to those. A source may give NULL for the others.
 	UsedFields map[string][][]int
 
+	Summary Summary
+
 	Bounds []Bound
 	// LateBounds, if it is set, returns further bounds that become known while the job runs. The tasks of the source
 	// call it.
@@ -62,10 +65,16 @@ func (t *Table) QualifiedName() string {
 	return quoted(t.Database) + "." + quoted(t.Name)
 }
 
+// CanEndEarly reports whether it has no effect on anything else if the table's source is closed before its end.
+func (t *Table) CanEndEarly() bool {
+	return slices.Contains([]string{"filesystem", "datagen", "faker", "jdbc", "kafka"}, t.Options["connector"])
+}
+
 // Bound is a hint to a source: it may leave out the rows whose value is NULL or outside [Min, Max].
 type Bound struct {
-	Column   int          // in Table.Columns
-	Min, Max vector.Value // in the type of the column; NULL is no limit
+	Column     int          // in Table.Columns
+	Min, Max   vector.Value // in the type of the column; NULL is no limit
+	KeepsNulls bool         // the rows with NULL are wanted
 	// Test, if it is set, clears keep[i] for further values that are not wanted. It is for columns of the class Ints.
 	Test func(values []int64, keep []bool)
 }

@@ -186,9 +186,8 @@ func PartitionBelow(table, file string) hive.Partition {
 
 func (d *fileBatch) Rows(v *vector.Batch, from, to int) {
 	for _, c := range d.constants {
-		for column := &d.batch.Columns[c.column]; column.Len() < to; {
-			column.Append(c.value)
-		}
+		column := &d.batch.Columns[c.column]
+		column.Repeat(c.value, to-column.Len())
 	}
 	v.Slice(d.batch, from, to)
 }

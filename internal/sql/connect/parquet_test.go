@@ -128,7 +128,10 @@ func scanRange(r *rand.Rand, t *Table, columns []int, data []byte, info file.Inf
 func inBounds(bounds []Bound, row []vector.Value) bool {
 	return !slices.ContainsFunc(bounds, func(b Bound) bool {
 		x, c := row[b.Column], vector.ClassOf(storedColumns[b.Column].Type)
-		return x.Null || x == unfit || b.Test != nil && x.Int%3 == 0 ||
+		if x.Null {
+			return !b.KeepsNulls
+		}
+		return x == unfit || b.Test != nil && x.Int%3 == 0 ||
 			vector.Compare(c, x, b.Min) < 0 || !b.Max.Null && vector.Compare(c, x, b.Max) > 0
 	})
 }
@@ -143,7 +146,7 @@ func TestParquetScans(t *testing.T) {
 			columns = append(columns, c+1)
 		}
 		for range r.IntN(4) {
-			b := Bound{Column: columns[r.IntN(len(columns))]}
+			b := Bound{Column: columns[r.IntN(len(columns))], KeepsNulls: r.IntN(2) == 0}
 			b.Min, b.Max = values[r.IntN(len(rows))][b.Column], values[r.IntN(len(rows))][b.Column]
 			if r.IntN(2) == 0 || b.Min == unfit {
 				b.Min = vector.Value{Null: true}

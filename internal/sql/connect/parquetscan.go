@@ -38,9 +38,10 @@ type parquetReader struct {
 	nested []nestedColumn
 	others assembledColumns
 
-	groups   []parquetfile.RowGroup // that are not begun
-	row, end int64                  // in the file: the next row to decode, and the end of its group
-	reported int64                  // the rows that Next has accounted for
+	groups          []parquetfile.RowGroup // that are not begun
+	start, row, end int64                  // in the file: the next row to decode, between the ends of its group
+	summary         []chunkSummary         // of the group; nil if its rows are read
+	reported        int64                  // the rows that Next has accounted for
 
 	// Of the batch.
 	first    int64   // the row of the file that rows count from
@@ -193,6 +194,10 @@ func (r *parquetReader) nextGroup() error {
 		if r.row = max(start, r.reported); r.row >= r.end || !r.wants(group, bounds) {
 			continue
 		}
+		r.start, r.summary = start, r.summarize(group)
+		if r.summary != nil {
+			return nil
+		}
 		r.prefetch(group, bounds)
 		for i := range r.flat {
 			c := &r.flat[i]
@@ -201,7 +206,8 @@ func (r *parquetReader) nextGroup() error {
 			}
 			c.Skip(r.row - start)
 			c.bounds = slices.DeleteFunc(slices.Clone(bounds), func(b Bound) bool {
-				return b.Column != r.columns[c.field.Column] || vector.ClassOf(c.field.Type) != vector.Ints
+				class := vector.ClassOf(c.field.Type)
+				return b.Column != r.columns[c.field.Column] || class != vector.Ints && class != vector.Floats
 			})
 		}
 		for _, c := range r.nested {
@@ -227,7 +233,8 @@ func (r *parquetReader) wants(group *parquetfile.RowGroup, bounds []Bound) bool 
 			s := r.file.Statistics(group, c.Column())
 			low, high := c.Limits(s)
 			allNull := s.Nulls == group.NumRows && !c.field.Type.NotNull
-			if allNull || b.excludes(vector.ClassOf(c.field.Type), low, high) {
+			wantsNulls := b.KeepsNulls && (!s.NullsKnown || s.Nulls > 0)
+			if !wantsNulls && (allNull || b.excludes(vector.ClassOf(c.field.Type), low, high)) {
 				return false
 			}
 		}
@@ -263,6 +270,10 @@ func (r *parquetReader) decode(n int) error {
 	clear(r.faults)
 	r.first, r.rows, r.returned = r.row, append(r.rows[:0], r.counting[:n]...), 0
 	r.row += int64(n)
+	if r.summary != nil {
+		r.invent(n)
+		return nil
+	}
 	for i := range r.flat {
 		c := &r.flat[i]
 		v := &r.batch.Columns[c.field.Column]

@@ -42,6 +42,7 @@ func (b *builder) Shuffle(n *physical.Node, op physical.Shuffle) physical.Stream
 	if op.Local != nil {
 		name = op.Local.Name
 	}
+	demand := b.addDemand(op.Demand)
 	create := func(h *host, t *batch.Task) batch.Operator {
 		exchange := batch.NewExchange(op.Types, op.Keys, buckets(), func(c *batch.Chunk) {
 			h.Op.Emitted.Add(int64(c.CountRows() - 1))
@@ -51,7 +52,7 @@ func (b *builder) Shuffle(n *physical.Node, op physical.Shuffle) physical.Stream
 			return exchange
 		}
 		t.Emit = exchange.Add
-		return beforeExchange{op.Local.New(t), exchange}
+		return beforeExchange{demand.watch(h, op.Local.New(t)), exchange}
 	}
 	chunks := merged(mapped(b.feeds(n.Inputs[0]), func(in feed) *plan.Stream {
 		return b.add(name, in, nil, chunkType, create)
@@ -127,7 +128,8 @@ type host struct {
 	create   func(*host, *batch.Task) batch.Operator
 	task     batch.Task
 	operator batch.Operator
-	running  int // inputs
+	running  int    // inputs
+	onClose  func() // or nil
 }
 
 // Open implements operator.Lifecycle.
@@ -156,7 +158,10 @@ func (h *host) Close() error {
 	if f, ok := h.operator.(*boundingFilter); ok {
 		f.withdraw()
 	}
-	h.operator = nil
+	if h.onClose != nil {
+		h.onClose()
+	}
+	h.operator, h.onClose = nil, nil
 	return h.task.Memory.Close()
 }
 

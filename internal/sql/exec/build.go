@@ -25,6 +25,7 @@ type builder struct {
 	sources  map[*physical.Source]physical.Streams
 	groups   map[*physical.Source]*plan.Stream // by their first sources
 	late     map[*logical.Source][]*lateBounds
+	demands  map[*physical.Source]*demand
 	letters  physical.Streams                     // the failed rows of each operator
 	requests map[*connect.Sink]*connect.Snapshots // that the gates of a refill serve
 }
@@ -33,7 +34,7 @@ func newBuilder(env *stream.Env, s Settings, uids *identity.UIDs) *builder {
 	b := &builder{
 		env: env, settings: s, uids: uids, built: map[*physical.Node]physical.Streams{},
 		sources: map[*physical.Source]physical.Streams{}, late: map[*logical.Source][]*lateBounds{},
-		groups: map[*physical.Source]*plan.Stream{},
+		groups: map[*physical.Source]*plan.Stream{}, demands: map[*physical.Source]*demand{},
 	}
 	b.planning = s.planning(b.plan().Config())
 	b.planning.Model = b.prepareModel

@@ -40,9 +40,11 @@ func (b *builder) Scan(_ *physical.Node, op physical.Scan) physical.Streams {
 // tableOf returns the table of a source as this job reads it.
 func (b *builder) tableOf(s *physical.Source) *connect.Table {
 	table := *s.Table
-	table.AdHoc = b.settings.AdHoc
+	table.AdHoc, table.Summary = b.settings.AdHoc, s.Summary
 	if b.planning.UsesBatchOperators() {
-		table.LateBounds = func() []connect.Bound { return currentBounds(b.late[s.Source.Source]) }
+		table.LateBounds = func() []connect.Bound {
+			return append(currentBounds(b.late[s.Source.Source]), b.demands[s].bounds()...)
+		}
 	}
 	table.BatchRows = min(table.BatchRows, b.settings.BatchRows)
 	if s.RowByRow {
@@ -74,6 +76,9 @@ func (b *builder) read(s *physical.Source) *plan.Stream {
 		}
 		in = stream.From(b.env, opened.Source).Name(name).UID(s.UID)
 		b.rejectUndecodable((*plan.Stream)(in))
+		if d := b.demands[s]; d != nil && d.column < 0 {
+			(*plan.Stream)(in).Made().EndSourceWhen(d.isMet)
+		}
 	}
 	if s.ComputesWatermarks {
 		in = stream.EventTime(in, streaming.WatermarkStrategy(&s.Source, &b.settings.Config))

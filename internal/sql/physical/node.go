@@ -22,6 +22,7 @@ type Node struct {
 	// branches are the streams that together hold its rows. They are merged only at an exchange, because rebalancing
 	// would let a retraction overtake its row.
 	branches []branch
+	shared   bool // it has several consumers
 }
 
 type branch struct {
@@ -97,6 +98,7 @@ type Shuffle struct {
 	Keys      []int          // without any, one subtask gets all rows
 	Broadcast bool           // every subtask gets them
 	Local     *BatchOperator // nil, or what makes the rows first
+	Demand    *Demand        // of Local, or nil
 	by        string         // the names of Keys
 }
 

@@ -71,6 +71,7 @@ func Plan(s Settings, uids *identity.UIDs, outputs []Output) ([]*Node, error) {
 		targets.add(sinks[i], o)
 	}
 	p.nameQueues(targets)
+	p.limitReading()
 	keepAlive(sinks...)
 	p.identities.Finish()
 	return sinks, p.err
@@ -84,6 +85,7 @@ func PlanChanges(s Settings, uids *identity.UIDs, o Output) (*Node, error) {
 	targets := queueTargets{}
 	targets.add(changes, o)
 	p.nameQueues(targets)
+	p.limitReading()
 	keepAlive(changes)
 	p.identities.Finish()
 	return changes, p.err
@@ -105,6 +107,7 @@ func (p *planner) node(n *logical.Node) *Node {
 	number := p.number(n)
 	if done := p.planned[number]; done != nil {
 		p.share(n)
+		done.shared = true
 		return done
 	}
 	for _, r := range rules {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/expr"
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
@@ -22,7 +23,10 @@ type Source struct {
 	// Group has the sources that one connector reads, usually only this one, in the order of their declarations. The
 	// connector has the UID of the first, so a job keeps its position when others are added or removed.
 	Group []*Source
+	// Summary is all that its only reader needs.
+	Summary connect.Summary
 
+	scans    int
 	declared syntax.Pos
 	branches []branch // nil until the first scan is planned
 }
@@ -48,6 +52,7 @@ func (p *planner) survey(n *logical.Node, seesWatermark bool) {
 
 func (p *planner) scan(n *logical.Node, op logical.Scan) *Node {
 	s := p.sources[op.Source]
+	s.scans++
 	if s.branches == nil {
 		for _, member := range s.Group {
 			p.planSource(member)

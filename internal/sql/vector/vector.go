@@ -139,6 +139,23 @@ func (v *Vector) Append(x Value) {
 	}
 }
 
+// Repeat appends a value n times, or not at all if n is negative.
+func (v *Vector) Repeat(x Value, n int) {
+	if n <= 0 {
+		return
+	}
+	v.Append(x)
+	v.Nulls, v.Ints, v.High = repeatLast(v.Nulls, n-1), repeatLast(v.Ints, n-1), repeatLast(v.High, n-1)
+	v.Floats, v.Strs = repeatLast(v.Floats, n-1), repeatLast(v.Strs, n-1)
+}
+
+func repeatLast[T any](s []T, n int) []T {
+	for first, end := len(s)-1, len(s)+n; first >= 0 && len(s) < end; {
+		s = append(s, s[first:min(len(s), first+end-len(s))]...)
+	}
+	return s
+}
+
 // AppendInt is Append for a value of the class Ints that is not NULL.
 func (v *Vector) AppendInt(x int64) {
 	v.Ints = append(v.Ints, x)

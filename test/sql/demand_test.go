@@ -1,0 +1,70 @@
+package sql
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const inBatchMode = "SET 'execution.runtime-mode' = 'batch'; SET 'parallelism.default' = '2';\n"
+
+func sequenceTable(name string, rows int64) string {
+	return fmt.Sprintf("CREATE TABLE %s (id BIGINT) WITH ('connector' = 'datagen', 'rows-per-second' = '1000000000', "+
+		"'fields.id.kind' = 'sequence', 'fields.id.start' = '1', 'fields.id.end' = '%d');\n", name, rows)
+}
+
+func TestLimitEndsASourceThatNothingElseReads(t *testing.T) {
+	tables := inBatchMode + sequenceTable("endless", 1e15) + sequenceTable("few", 20000)
+	for query, want := range map[string]string{
+		"SELECT COUNT(*) FROM (SELECT id FROM endless WHERE MOD(id, 1000) = 0 LIMIT 7 OFFSET 2)": "7",
+		"SELECT COUNT(*) FROM (SELECT id FROM endless LIMIT 300000)":                             "300000",
+		"SELECT COUNT(*) FROM (SELECT id FROM endless LIMIT 0)":                                  "0",
+		"SELECT COUNT(id) FROM ((SELECT id FROM few LIMIT 1) UNION ALL SELECT id FROM few)":      "20001",
+	} {
+		output, err := execute(t, tables+query)
+		must(t, err)
+		if got := finalRows(t, output); len(got) != 1 || strings.Trim(got[0], `[]()"`) != want {
+			t.Errorf("%s: got %q, want %s", query, got, want)
+		}
+	}
+}
+
+// Parquet files skip rows for a Top-N, and answer from their footers. JSON files have neither shortcut.
+func TestShortcutsOfParquetKeepResults(t *testing.T) {
+	script := inBatchMode + sequenceTable("ids", 3000)
+	for _, format := range []string{"json", "parquet"} {
+		script += fmt.Sprintf("CREATE TABLE in_%s (id BIGINT, n BIGINT, x DOUBLE, s STRING, p BIGINT) PARTITIONED BY (p) "+
+			"WITH ('connector' = 'filesystem', 'path' = '%s', 'format' = '%[1]s');\n", format, t.TempDir())
+	}
+	tables := script
+	for _, format := range []string{"json", "parquet"} {
+		script += "INSERT INTO in_" + format + " SELECT id, NULLIF(id / 100 * 50 + MOD(id * 31, 997), 1500), " +
+			"NULLIF(MOD(id * 7919, 1499), 7) / 4e0, CAST(NULLIF(id, 2950) AS STRING), NULLIF(id / 200, 9) FROM ids;\n"
+	}
+	_, err := execute(t, script)
+	must(t, err)
+	queries := []string{
+		"SELECT MIN(id), MAX(n), MIN(p) FROM @",
+		"SELECT p, COUNT(*), COUNT(n), MIN(n), MAX(s), MAX(x) FROM @ WHERE p <> 3 GROUP BY p",
+		"SELECT p, COUNT(*), COUNT(n), MIN(n), MAX(id) FROM @ WHERE p <> 3 GROUP BY p",
+		"SELECT MAX(id), MAX(n - id) FROM @",
+		"SELECT COUNT(*), MIN(id) FROM @ WHERE n > 700",
+		"SELECT MAX(id) FROM @ GROUP BY n",
+		"SELECT MAX(id) FROM @ UNION ALL SELECT SUM(id) FROM @",
+		"(SELECT id FROM @ ORDER BY id LIMIT 3) UNION ALL SELECT SUM(id) FROM @",
+	}
+	for _, key := range []string{"n", "x", "s", "p"} {
+		for _, direction := range []string{"ASC", "DESC", "ASC NULLS LAST", "DESC NULLS FIRST"} {
+			queries = append(queries, fmt.Sprintf("SELECT * FROM @ WHERE id <> 5 ORDER BY %s %s, id LIMIT 9", key, direction))
+		}
+	}
+	for _, query := range queries {
+		var rows [2][]string
+		for i, table := range []string{"in_parquet", "in_json"} {
+			output, err := execute(t, tables+strings.ReplaceAll(query, "@", table))
+			must(t, err)
+			rows[i] = finalRows(t, output)
+		}
+		sameRows(t, query, rows[0], rows[1])
+	}
+}
