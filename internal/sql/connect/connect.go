@@ -97,6 +97,9 @@ type Column struct {
 	Name     string
 	Type     types.Type
 	Metadata string // the key of a metadata column, else ""
+	// Path is set for a field of a ROW column that the planner has added to a Parquet table. It has the number of that
+	// column, and then those of the fields that lead to it.
+	Path []int
 }
 
 // Changes says which kinds of rows a source emits or a sink accepts.

@@ -58,11 +58,14 @@ func TestAvroTablesAndDebeziumMetadata(t *testing.T) {
 		table(idAndName[1:], strings.Fields(kafka+" topic=events format=raw")...))
 	instant := types.Type{Kind: types.TimestampLTZ}
 	events := table([]Column{
-		idAndName[0], {"a", instant, "value.source.timestamp"}, {"b", instant, "value.ingestion-timestamp"},
-		{"c", types.String(), "value.source.table"}, {"d", types.String(), "value.source.schema"},
+		idAndName[0], metaColumn("a", instant, "value.source.timestamp"),
+		metaColumn("b", instant, "value.ingestion-timestamp"),
+		metaColumn("c", types.String(), "value.source.table"), metaColumn("d", types.String(), "value.source.schema"),
 	}, strings.Fields(kafka+" topic=events format=debezium-json")...)
 	if got := read(t, events, events.all()...); !slices.Equal(got,
 		[]string{"+I 1 1970-01-01 00:00:01 1970-01-01 00:00:02 t NULL"}) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func metaColumn(name string, t types.Type, key string) Column { return Column{Name: name, Type: t, Metadata: key} }

@@ -167,7 +167,9 @@ func TestKafkaSinksChooseTopicAndPartition(t *testing.T) {
 		t.Fatal(err)
 	}
 	transfer(t, rows, rows.all(), sink.Open)
-	columns := []Column{idAndName[0], {"name", types.String(), "topic"}, {"p", types.Of(types.Int), "partition"}}
+	columns := []Column{
+		idAndName[0], metaColumn("name", types.String(), "topic"), metaColumn("p", types.Of(types.Int), "partition"),
+	}
 	all := table(columns, strings.Fields(base+"topic-pattern=t.")...)
 	if got := read(t, all, 1, 2); !slices.Equal(got, slices.Repeat([]string{"+I t1 0"}, 20)) {
 		t.Errorf("one subtask has written to %q", got)
@@ -192,7 +194,8 @@ func TestTimestampTypeAndLeaderEpoch(t *testing.T) {
 		t.Fatal(err)
 	}
 	columns := []Column{
-		idAndName[1], {"k", types.String(), "timestamp-type"}, {"e", types.Of(types.Int), "leader-epoch"},
+		idAndName[1], metaColumn("k", types.String(), "timestamp-type"),
+		metaColumn("e", types.Of(types.Int), "leader-epoch"),
 	}
 	records := table(columns, strings.Fields(base+"topic=t format=raw scan.startup.mode=earliest-offset")...)
 	if got := read(t, records, records.all()...); !slices.Equal(got, []string{"+I a CreateTime 0"}) {

@@ -157,7 +157,7 @@ func (t *Table) newBatch(columns []int) *vector.Batch {
 func (t *Table) fields(columns []int, without []string) []codec.Field {
 	var fields []codec.Field
 	for i, c := range t.Columns {
-		if c.Metadata == "" && !slices.Contains(without, c.Name) {
+		if c.Metadata == "" && c.Path == nil && !slices.Contains(without, c.Name) {
 			fields = append(fields, codec.Field{Name: c.Name, Type: c.Type, Column: slices.Index(columns, i)})
 		}
 	}

@@ -37,15 +37,13 @@ func newParquetFiles(f *filesystem, all *options) connector {
 }
 
 func (p parquetFiles) source(columns []int) (*Source, error) {
-	all := p.fields(columns, p.PartitionKeys)
-	if err := p.check(all, fileMetadata); err != nil {
+	scan := p.newScan(columns)
+	if err := p.check(scan.all, fileMetadata); err != nil {
 		return nil, err
 	}
-	fields := slices.DeleteFunc(slices.Clone(all), func(f codec.Field) bool { return f.Column == codec.Unused })
-	if _, err := p.structOf(fields); err != nil {
+	if _, err := p.structOf(scan.storedOf(scan.fields)); err != nil {
 		return nil, err
 	}
-	scan := &parquetScan{parquetFiles: p, columns: columns, all: all, fields: fields}
 	return &Source{Source: file.BulkBatches("parquet", p.path, scan.open, p.prunedSource()...)}, nil
 }
 

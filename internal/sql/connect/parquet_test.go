@@ -85,13 +85,7 @@ func storedRows(r *rand.Rand, count int) (rows []storedRow, values [][]vector.Va
 // scanRange reads a range of a file, and now and then continues from its position with a new reader. It returns the
 // rows by their number; a bad one is nil.
 func scanRange(r *rand.Rand, t *Table, columns []int, data []byte, info file.Info) (map[int64][]vector.Value, error) {
-	all := t.fields(columns, nil)
-	scan := &parquetScan{parquetFiles: parquetFiles{filesystem: &filesystem{Table: t}}, columns: columns, all: all}
-	for _, f := range all {
-		if f.Column >= 0 {
-			scan.fields = append(scan.fields, f)
-		}
-	}
+	scan := parquetFiles{filesystem: &filesystem{Table: t}}.newScan(columns)
 	found, b := map[int64][]vector.Value{}, new(vector.Batch)
 	for position := int64(0); ; {
 		reader, err := scan.open(bytes.NewReader(data), info, position)
@@ -235,13 +229,12 @@ func TestBoundsPruneAndStatisticsDescribe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var columns []Column
+	var columns []any
 	for _, c := range stored.Root().Columns() {
-		columns = append(columns, column(c.Name(), parquetcolumn.TypeOf(c)))
+		columns = append(columns, c.Name(), parquetcolumn.TypeOf(c))
 	}
-	const want = "[{id BIGINT } {small BIGINT } {text STRING } {day DATE } {price DECIMAL(12, 3) } " +
-		"{wide DECIMAL(28, 2) } {at TIMESTAMP_LTZ(6) } {ratio FLOAT } {flag BOOLEAN } " +
-		"{count BIGINT } {list ARRAY<INT> } {must INT }]"
+	const want = "[id BIGINT small BIGINT text STRING day DATE price DECIMAL(12, 3) wide DECIMAL(28, 2) " +
+		"at TIMESTAMP_LTZ(6) ratio FLOAT flag BOOLEAN count BIGINT list ARRAY<INT> must INT]"
 	if fmt.Sprint(columns) != want {
 		t.Errorf("got %v", columns)
 	}

@@ -26,6 +26,45 @@ type parquetScan struct {
 	closed      sync.Pool     // of *parquetReader, for their buffers
 }
 
+func (p parquetFiles) newScan(columns []int) *parquetScan {
+	s := &parquetScan{parquetFiles: p, columns: columns, all: p.fields(columns, p.PartitionKeys)}
+	s.fields = slices.DeleteFunc(slices.Clone(s.all), func(f codec.Field) bool { return f.Column == codec.Unused })
+	for i, index := range columns {
+		if c := &p.Columns[index]; c.Path != nil { // it has the name of the column that it is part of
+			s.fields = append(s.fields, codec.Field{Name: p.Columns[c.Path[0]].Name, Type: c.Type, Column: i})
+		}
+	}
+	return s
+}
+
+// pathOf returns the column of the table that holds a field, and the numbers of the fields that lead there.
+func (s *parquetScan) pathOf(f *codec.Field) (column *Column, path []int) {
+	if column = &s.Columns[s.columns[f.Column]]; column.Path == nil {
+		return column, nil
+	}
+	return &s.Columns[column.Path[0]], column.Path[1:]
+}
+
+// storedOf returns the columns that hold some fields, each once.
+func (s *parquetScan) storedOf(fields []codec.Field) (stored []codec.Field) {
+	for i := range fields {
+		if c, _ := s.pathOf(&fields[i]); !slices.ContainsFunc(stored, func(f codec.Field) bool { return f.Name == c.Name }) {
+			stored = append(stored, codec.Field{Name: c.Name, Type: c.Type})
+		}
+	}
+	return stored
+}
+
+// find returns the node of a field in a file, or nil.
+func (s *parquetScan) find(f *parquetfile.File, field *codec.Field) *parquetfile.Column {
+	column, path := s.pathOf(field)
+	node, t := findColumn(f, column.Name), &column.Type
+	for i := 0; i < len(path) && node != nil; i++ {
+		node, t = node.Column(t.Fields[path[i]].Name), &t.Fields[path[i]].Type
+	}
+	return node
+}
+
 // parquetReader reads the row groups in a range of a file. It decodes the columns that have bounds first, and of the
 // others only the rows within those bounds.
 type parquetReader struct {
@@ -66,11 +105,14 @@ type nestedColumn struct {
 // assembledColumns are read row by row through a struct: those that the file lacks, and those with an unusual pair of
 // types.
 type assembledColumns struct {
-	fields []codec.Field
-	record reflect.Value
-	reader file.BulkReader[reflect.Value]
-	row    int64 // its next one
-	times  storedTimes
+	fields  []codec.Field
+	stored  []codec.Field  // the columns that hold them, which are the fields of record
+	values  []vector.Value // of those
+	holders []int          // of each field, in stored
+	record  reflect.Value
+	reader  file.BulkReader[reflect.Value]
+	row     int64 // its next one
+	times   storedTimes
 }
 
 func (s *parquetScan) open(f io.ReaderAt, info file.Info, row int64) (_ file.BulkBatchReader[vector.Batch], err error) {
@@ -107,7 +149,7 @@ func (r *parquetReader) matchColumns(old []flatColumn) error {
 	if !slices.ContainsFunc(r.scan.all, func(f codec.Field) bool { return slices.Contains(names, f.Name) }) {
 		return fmt.Errorf("the file has none of the table's columns, but %q; the case of names matters", names)
 	}
-	if err := codec.CheckCase(r.scan.all, names); err != nil {
+	if err := codec.CheckCase(slices.Concat(r.scan.all, r.scan.fields), names); err != nil {
 		return err
 	}
 	if r.scan.localTimes && (r.file.IsFromFlink() || r.file.HasInt96()) {
@@ -118,7 +160,7 @@ func (r *parquetReader) matchColumns(old []flatColumn) error {
 		if k := slices.IndexFunc(old, func(o flatColumn) bool { return o.field == c.field }); k >= 0 {
 			c.Reader = old[k].Reader
 		}
-		switch stored := findColumn(r.file, c.field.Name); {
+		switch stored := r.scan.find(r.file, c.field); {
 		case stored == nil, r.others.times.zone != nil && c.field.Type.IsTimestamp():
 			c.Reader = nil
 		case c.field.Type.Kind == types.Time && parquetcolumn.TypeOf(stored).IsInteger():
@@ -141,7 +183,12 @@ func (r *parquetReader) matchColumns(old []flatColumn) error {
 	if r.others.fields == nil {
 		return nil
 	}
-	record, _ := r.scan.structOf(r.others.fields) // source has checked them
+	r.others.stored = r.scan.storedOf(r.others.fields)
+	for _, f := range r.others.fields {
+		holds := func(stored codec.Field) bool { return stored.Name == f.Name }
+		r.others.holders = append(r.others.holders, slices.IndexFunc(r.others.stored, holds))
+	}
+	record, _ := r.scan.structOf(r.others.stored) // source has checked them
 	r.others.record = reflect.New(record).Elem()
 	return r.openOthers(r.reported)
 }
@@ -338,16 +385,31 @@ func (r *parquetReader) assemble(row int32) (err error) {
 	if bad != nil {
 		r.faults[row] = bad.Err
 	}
-	for i := range o.fields {
-		f := &o.fields[i]
+	o.values = o.values[:0]
+	for i := range o.stored {
+		f := &o.stored[i]
 		x, err := o.times.fromGo(&f.Type, o.record.Field(i))
 		if err == nil && x.Null && f.Type.NotNull {
 			err = parquetcolumn.ErrNull
 		}
-		r.batch.Columns[f.Column].Append(x)
+		o.values = append(o.values, x)
 		if err != nil {
 			r.fault(row, f, err)
 		}
 	}
+	for i, k := range o.holders {
+		_, path := r.scan.pathOf(&o.fields[i])
+		r.batch.Columns[o.fields[i].Column].Append(fieldAt(o.values[k], path))
+	}
 	return nil
+}
+
+// fieldAt returns the part of a value to which the numbers of some fields lead.
+func fieldAt(x vector.Value, path []int) vector.Value {
+	for _, number := range path {
+		for rest := x.Str; number >= 0 && rest != ""; number-- { // NULL has no fields, and stays
+			x, rest = vector.Unpack(rest)
+		}
+	}
+	return x
 }

@@ -31,13 +31,7 @@ var summarizedColumns = []Column{
 
 // summaryOf reads a file, and returns the least value, the greatest and the counts of some columns.
 func summaryOf(t *Table, columns []int, data []byte) (text string, err error) {
-	scan := &parquetScan{parquetFiles: parquetFiles{filesystem: &filesystem{Table: t}}, columns: columns}
-	scan.all = t.fields(columns, nil)
-	for _, f := range scan.all {
-		if f.Column >= 0 {
-			scan.fields = append(scan.fields, f)
-		}
-	}
+	scan := parquetFiles{filesystem: &filesystem{Table: t}}.newScan(columns)
 	reader, err := scan.open(bytes.NewReader(data), file.Info{Size: int64(len(data)), To: int64(len(data))}, 0)
 	values, rows := make([][]vector.Value, len(columns)), 0
 	for b := new(vector.Batch); err == nil; {

@@ -27,6 +27,9 @@ func optimizeBatch(n *Node, costs Costs) (*Node, error) {
 		n = e.reorder(n)
 	}
 	n = rewrite(rewrite(n, splitDistinct), numberBySorting)
+	if costs.Statistics != nil { // else the job may have checkpoints, which describe the columns of its scans
+		n = rewrite(prune(n, Range(0, len(n.Columns))), flattenFields)
+	}
 	n, err := deriver{batch: true}.derive(prune(n, Range(0, len(n.Columns))))
 	if err != nil {
 		return nil, err
