@@ -98,12 +98,18 @@ func appendIntegers(dst []int64, from *parquetfile.Values, base int, picks []int
 }
 
 func appendFloats(dst []float64, from *parquetfile.Values, base int, picks []int32) []float64 {
-	for _, pick := range picks {
-		if b := from.Bytes(base + int(pick)); len(b) == 4 {
-			dst = append(dst, float64(math.Float32frombits(binary.LittleEndian.Uint32(b))))
-		} else {
-			dst = append(dst, math.Float64frombits(binary.LittleEndian.Uint64(b)))
+	dst, added := extend(dst, len(picks))
+	data := slices.Clip(from.Data)
+	if from.Width == 4 {
+		for i, pick := range picks[:len(added)] {
+			at := 4 * (base + int(pick))
+			added[i] = float64(math.Float32frombits(binary.LittleEndian.Uint32(data[at : at+4])))
 		}
+		return dst
+	}
+	for i, pick := range picks[:len(added)] {
+		at := 8 * (base + int(pick))
+		added[i] = math.Float64frombits(binary.LittleEndian.Uint64(data[at : at+8]))
 	}
 	return dst
 }

@@ -3,6 +3,7 @@
 package parquetcolumn
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"slices"
@@ -156,7 +157,7 @@ func (r *Reader) readPart(v *vector.Vector, entries int, rows []int32) error {
 	// The wanted values are those at picks[i]-first, counted from the next one.
 	picks, first := rows, rows[0]
 	if values < entries {
-		picks, first = r.pickPresent(entries, rows), 0
+		picks, first = r.pickPresent(entries, values, rows), 0
 	}
 	if p.Indexed {
 		indexes, err := p.Indexes(values)
@@ -181,23 +182,40 @@ func (r *Reader) readPart(v *vector.Vector, entries int, rows []int32) error {
 	return nil
 }
 
-// pickPresent returns the numbers of the values in rows, and notes which rows have none.
-func (r *Reader) pickPresent(entries int, rows []int32) []int32 {
+// pickPresent returns the numbers of the values in rows, and notes which rows have none. The entries have so many.
+func (r *Reader) pickPresent(entries, values int, rows []int32) []int32 {
 	levels, highest := r.pages.Definitions[r.taken:][:entries], byte(r.Column().MaxDefinitionLevel())
-	r.picks, r.nulls = r.picks[:0], r.nulls[:0]
-	entry, values := int32(0), int32(0)
-	for _, row := range rows {
-		for ; entry < row-rows[0]; entry++ {
-			if levels[entry] == highest {
-				values++
-			}
+	_, r.nulls = extend(r.nulls[:0], len(rows))
+	nulls := r.nulls
+	if len(rows) == entries {
+		for i, level := range levels {
+			nulls[i] = level != highest
 		}
-		r.nulls = append(r.nulls, levels[entry] != highest)
-		if levels[entry] == highest {
-			r.picks = append(r.picks, values)
+		return r.series(values)
+	}
+	r.picks = r.picks[:0]
+	entry, before := 0, 0 // the values before the entry
+	for i, row := range rows {
+		at := int(row - rows[0])
+		before, entry = before+countLevel(levels[entry:at], highest), at
+		if nulls[i] = levels[at] != highest; !nulls[i] {
+			r.picks = append(r.picks, int32(before))
 		}
 	}
 	return r.picks
+}
+
+func countLevel(levels []byte, level byte) (n int) {
+	const short = 8 // for which a call costs more than it saves
+	if len(levels) > short {
+		return bytes.Count(levels, []byte{level})
+	}
+	for _, l := range levels {
+		if l == level {
+			n++
+		}
+	}
+	return n
 }
 
 // insertNulls moves the values from start on, and their faults, apart.
