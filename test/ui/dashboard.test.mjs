@@ -663,6 +663,31 @@ INSERT INTO totals SELECT sensor, ${aggregates} FROM ticks GROUP BY sensor;`;
   await cluster.cli("cancel", "-m", cluster.url, job);
 });
 
+test("tables: their graph, a definition and rows, all as text; and the boxes and the name of a SQL job", async () => {
+  const [name, note] = ["<img src=x onerror=window.hacked=1>", "</pre><b>a note that is long enough to wrap</b> ".repeat(3)];
+  const ddl = `CREATE MATERIALIZED TABLE \`${name}\` WITH ('connector' = 'blackhole') AS SELECT SUM(n) AS n FROM sensors`;
+  await cluster.cli("sql", "-m", cluster.url, "-e", `${ticks}CREATE MATERIALIZED TABLE sensors AS
+SELECT sensor, COUNT(*) AS n, TIMESTAMP '2026-01-02 03:04:05.678' AS seen, '${note}' AS note FROM ticks GROUP BY sensor; ${ddl}`);
+  await visit("tables", "tables", async (page) => {
+    const graph = page.getByRole("group", { name: "Tables and what they read" });
+    await graph.getByRole("link", { name: /^sensors/ }).filter({ hasText: /lag [\d.]+ m?s.*3 rows · [\d.]+ (Ki)?B/ }).waitFor();
+    await graph.getByRole("link", { name }).click();
+    await shows(page, drawer(page).locator("pre"), ddl);
+    await drawer(page).getByRole("link", { name: "sensors" }).click();
+    await drawer(page).getByRole("link", { name: "job" }).click();
+    for (const title of [/^ticks$/, /^(Global)?GroupAggregate /, /^sensors$/]) {
+      await page.getByRole("group", { name: "Job graph" }).locator("text").filter({ hasText: title }).first().waitFor();
+    }
+    await page.goBack();
+    await pane(page, "Rows");
+    await drawer(page).getByRole("status").filter({ hasText: "3 rows" }).waitFor();
+    assert.equal(await drawer(page).getByRole("cell", { name: note }).count(), 3);
+    assert.equal(await drawer(page).getByText("2026-01-02 03:04:05.678").first().evaluate((e) => e.getClientRects().length), 1);
+  });
+  assert.ok((await cluster.get("/jobs/overview")).jobs.some((j) => j.name === "SELECT * FROM `sensors` LIMIT 100"));
+  await cluster.cli("sql", "-m", cluster.url, "-e", `DROP MATERIALIZED TABLE \`${name}\`; DROP MATERIALIZED TABLE sensors`);
+});
+
 test("a job: charts, arguments, rescaling and the autoscaler", async () => {
   const program = join(process.env.BIN, "program");
   const said = await cluster.cli("run", "-m", cluster.url, "-d", "-p", "2", "-D", "job.autoscaler.enabled=true", program, "-scalable");

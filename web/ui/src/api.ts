@@ -368,6 +368,25 @@ export interface JobHealth {
   "pending-records": number;
   restarts: number;
   "last-checkpoint": number; // when it completed; 0: none has
+  "state-size": number; // of that checkpoint
+  "table-rows"?: number;
+  timestamp: number; // when all this was sampled
+}
+
+export interface CatalogTable {
+  name: string;
+  kind: string;
+  ddl: string;
+  columns?: { name: string; type: string }[];
+  primaryKey?: string[];
+  inputs?: string[];
+  connector?: string;
+  project?: string;
+  // Only a materialized table has the others.
+  topic?: string;
+  jid?: string;
+  status?: string;
+  reason?: string;
 }
 
 export interface Autoscaling {

@@ -164,7 +164,7 @@ function CheckpointSubtasks({ job, id, vertex, name }: { job: Job; id: string; v
             {(seen.value?.subtasks ?? []).map((s) => (
               <tr key={s.index}>
                 <td class="n">{s.index}</td>
-                <td>{s.status}<div class="soft">{time(s.ack_timestamp ?? 0)}</div></td>
+                <td>{s.status}<div class="soft unbroken">{time(s.ack_timestamp ?? 0)}</div></td>
                 <td class="n">{duration(s.end_to_end_duration ?? -1)}</td>
                 <td class="n">{duration(s.start_delay ?? -1)}</td>
                 <td class="n">{duration(s.alignment?.duration ?? -1)}</td>

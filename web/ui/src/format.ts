@@ -13,6 +13,12 @@ export const bytes = (n: number) => unit(n, 1024, [" B", " KiB", " MiB", " GiB",
 export const count = (n: number) => unit(n, 1000, ["", " k", " M", " G", " T"]);
 export const percent = (x: number) => Math.round(x * 100) + " %";
 
+// cut shortens a text to a number of characters.
+export function cut(text: string, most: number): string {
+  const all = [...text];
+  return all.length > most ? all.slice(0, most - 1).join("") + "…" : text;
+}
+
 export function duration(ms: number): string {
   if (ms < 0) {
     return "–";

@@ -1,9 +1,10 @@
 // Graphs as drawings: layout by dagre, everything else SVG. Every node is a link, so the keyboard reaches it.
 import dagre from "@dagrejs/dagre";
 import type { ComponentChildren } from "preact";
-import { useMemo } from "preact/hooks";
+import { useEffect, useMemo, useRef } from "preact/hooks";
 import type { Job, Mark, PlanNode } from "./api";
-import { count, known, percent, plain, watermark } from "./format";
+import { count, cut, known, percent, plain, watermark } from "./format";
+import { headlines, type Headline } from "./headline";
 
 // A Way leads from one node to another, with words above and below it.
 export interface Way {
@@ -16,11 +17,14 @@ export interface Way {
 }
 
 // Drawing places nodes from left to right and draws the ways between them; node draws what is in a place, from its upper left corner.
-export function Drawing({ label, nodes, ways, node }: { label: string; nodes: { id: string; width: number; height: number }[]; ways: Way[]; node: (id: string) => ComponentChildren }) {
-  const shape = JSON.stringify([nodes.map((n) => n.id), ways.map((w) => [w.from, w.to])]);
+// gap is the room for the words on the ways, and the selected node is scrolled into view.
+export function Drawing({ label, nodes, ways, node, gap = 90, selected }: { label: string; nodes: { id: string; width: number; height: number }[]; ways: Way[]; node: (id: string) => ComponentChildren; gap?: number; selected?: string }) {
+  const self = useRef<HTMLDivElement>(null);
+  useEffect(() => void self.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" }), [selected]);
+  const shape = JSON.stringify([nodes, ways.map((w) => [w.from, w.to])]);
   const layout = useMemo(() => {
     const g = new dagre.graphlib.Graph({ multigraph: true });
-    g.setGraph({ rankdir: "LR", nodesep: 30, ranksep: 90, marginx: 12, marginy: 12 });
+    g.setGraph({ rankdir: "LR", nodesep: 30, ranksep: gap, marginx: 12, marginy: 12 });
     g.setDefaultEdgeLabel(() => ({}));
     for (const n of nodes) {
       g.setNode(n.id, { width: n.width, height: n.height });
@@ -33,7 +37,7 @@ export function Drawing({ label, nodes, ways, node }: { label: string; nodes: { 
   // As large as there is room for, but never too small to read: then one scrolls.
   const fit = `max(${0.8 * width}px, min(100%, ${1.15 * width}px, ${(60 * width) / height}vh))`;
   return (
-    <div class="scroll card drawing" tabIndex={0}>
+    <div class="scroll card drawing" tabIndex={0} ref={self}>
       <svg class="graph" role="group" aria-label={label} viewBox={`0 0 ${width} ${height}`} style={{ width: fit }}>
         <defs>
           <marker id="arrow" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="8" markerHeight="8" orient="auto">
@@ -86,15 +90,23 @@ const late = (marks: Map<string, Mark>) =>
   new Set([...marks.values()].flatMap(({ "waits-for": w }) => (w && Number(w.first) - Number(w.watermark) > 1000 ? [w.id] : [])));
 
 // Name writes the name of a vertex on at most two lines.
-function Name({ text }: { text: string }) {
+function Name({ text, headline }: { text: string; headline?: Headline }) {
   const most = 30; // characters
+  if (headline?.steps) {
+    return (
+      <svg width={width - 6} height={44}>
+        <text x={10} y={21} font-weight="600">{cut(headline.title, most)}</text>
+        <text x={10} y={37}>{cut(headline.steps, most + 7)}</text>
+      </svg>
+    );
+  }
   const space = text.lastIndexOf(" ", most);
   const end = text.length <= most || space < most / 2 ? most : space;
   const rest = text.slice(end).trim();
   return (
     <svg width={width - 6} height={44} font-weight="600">
       <text x={10} y={21}>{text.slice(0, end)}</text>
-      <text x={10} y={37}>{rest.length > most ? rest.slice(0, most - 1) + "…" : rest}</text>
+      <text x={10} y={37}>{cut(rest, most)}</text>
     </svg>
   );
 }
@@ -125,6 +137,7 @@ export function Graph({ job, marks, selected }: { job: Job; marks: Map<string, M
   const vertices = new Map(job.vertices.map((v) => [v.id, v]));
   const nodes = new Map(job.plan.nodes.map((n) => [n.id, n]));
   const name = (id: string) => vertices.get(id)?.name ?? id;
+  const headed = headlines(job.plan.nodes);
   const last = late(marks);
   const timed = [...marks.values()].some((m) => known(Number(m.watermark)));
   const edges = job.plan.nodes.flatMap((n) => n.inputs ?? []);
@@ -147,6 +160,7 @@ export function Graph({ job, marks, selected }: { job: Job; marks: Map<string, M
   return (
     <Drawing
       label="Job graph"
+      selected={selected}
       nodes={job.plan.nodes.map((n) => ({ id: n.id, width, height }))}
       ways={ways}
       node={(id) => {
@@ -167,7 +181,7 @@ export function Graph({ job, marks, selected }: { job: Job; marks: Map<string, M
                 <rect class="fill-back" x={(width - 20) * busy} width={(width - 20) * back} height={8} />
               </g>
             )}
-            <Name text={text} />
+            <Name text={text} headline={headed.get(id)} />
             <text class={v?.status === "FAILED" ? "failed" : "soft"} x={10} y={56}>
               {`${v?.status ?? ""} · parallelism ${nodes.get(id)?.parallelism}`}
             </text>

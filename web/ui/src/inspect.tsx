@@ -3,7 +3,7 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { send, usePoll, type Job } from "./api";
 import { count, duration, percent, time } from "./format";
 import { ended } from "./jobs";
-import { Problem } from "./parts";
+import { Problem, Unbroken } from "./parts";
 
 interface FlameNode {
   name: string;
@@ -234,7 +234,7 @@ export function Records({ job, vertex, to }: { job: Job; vertex: string; to?: st
                   <td class="n">{count(r.subtask)}</td>
                   {several && <td class="wrap">{`${name(r.from)} to ${name(r.to)}`}</td>}
                   <td class="one">{r["event-time"] === undefined ? "–" : time(r["event-time"])}</td>
-                  <td class="wrap"><code>{JSON.stringify(r.record)}</code></td>
+                  <td class="wrap"><code><Unbroken text={JSON.stringify(r.record) ?? ""} /></code></td>
                 </tr>
               ))}
             </tbody>

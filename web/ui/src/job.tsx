@@ -1,9 +1,10 @@
 // One job: its graph, its vertices, and everything else that is known of it, one tab each.
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { operate, send, usePoll, type Checkpoints, type Explanation, type Failure, type Features, type Job, type Mark } from "./api";
 import { CheckpointsView } from "./checkpoints";
 import { bytes, count, duration, time } from "./format";
 import { Graph } from "./graph";
+import { withHeadlines } from "./headline";
 import { ended } from "./jobs";
 import { JobLogs } from "./logs";
 import { Ask, Health, LoadBar, LoadLegend, Problem, Settings, State, Tasks, useSort } from "./parts";
@@ -28,7 +29,7 @@ const tabs = [
 
 export function JobPage({ id, tab, item, pane }: { id: string; tab: string; item?: string; pane: string }) {
   const job = usePoll<Job>("/jobs/" + id);
-  const j = job.value;
+  const j = useMemo(() => job.value && withHeadlines(job.value), [job.value]);
   const onGraph = ["", "vertices", "edges"].includes(tab);
   const live = onGraph && j && !ended(j.state);
   const marks = new Map(usePoll<{ vertices: Mark[] }>(live ? `/jobs/${id}/watermarks` : null, 3000).value?.vertices.map((m): [string, Mark] => [m.id, m]));
@@ -58,7 +59,7 @@ export function JobPage({ id, tab, item, pane }: { id: string; tab: string; item
           {said.text}
         </div>
       )}
-      {j.state === "FAILED" && <Cause job={j} />}
+      {j.state === "FAILED" && <Cause job={job.value!} />}
       <p class="soft wrap">
         <code>{j.jid}</code> · started {time(j["start-time"])}
         {j["end-time"] > 0 && ` · ended ${time(j["end-time"])}`}

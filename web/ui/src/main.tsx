@@ -1,6 +1,7 @@
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { Refused, usePoll, type Features, type Member, type Overview } from "./api";
+import { TablesPage } from "./catalog";
 import { JobPage } from "./job";
 import { OverviewPage } from "./jobs";
 import { JobManagerPage, TaskManagerPage, TaskManagersPage } from "./machines";
@@ -72,6 +73,8 @@ function Page({ route }: { route: string[] }) {
       return <JobManagerPage id="" tab={id} file={tab || undefined} />;
     case "jobmanagers":
       return <JobManagerPage id={id} tab={tab} file={item} />;
+    case "tables":
+      return <TablesPage name={id} pane={tab} />;
     case "topics":
       return <TopicsPage name={id} />;
     case "sql":
@@ -83,7 +86,7 @@ function Page({ route }: { route: string[] }) {
   }
 }
 
-const places = [["", "Overview"], ["sql", "SQL"], ["topics", "Topics"], ["taskmanagers", "TaskManagers"], ["jobmanager", "JobManager"], ["submit", "Submit new job"]] as const;
+const places = [["", "Overview"], ["sql", "SQL"], ["tables", "Tables"], ["topics", "Topics"], ["taskmanagers", "TaskManagers"], ["jobmanager", "JobManager"], ["submit", "Submit new job"]] as const;
 
 function App() {
   const route = useRoute();

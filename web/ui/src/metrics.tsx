@@ -120,7 +120,7 @@ export function Watermarks({ job, mark, at }: { job: Job; mark?: Mark; at: strin
             {all.map((m) => (
               <tr key={m.id}>
                 <td class="n">{m.id.split(".")[0]}</td>
-                <td>{watermark(Number(m.value))}</td>
+                <td class="one">{watermark(Number(m.value))}</td>
                 <td class="n">{m.value}</td>
               </tr>
             ))}

@@ -10,6 +10,11 @@ export const State = ({ of }: { of: string }) => <span class={"state " + of}>{of
 
 export const Health = ({ of }: { of: string }) => <span class={"state health-" + of}>{of}</span>;
 
+// Unbroken shows a text that may wrap anywhere but within a date or a time.
+export const Unbroken = ({ text }: { text: string }) => (
+  <>{text.split(/(\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d(?:\.\d+)?)?Z?)?|\d\d:\d\d:\d\d(?:\.\d+)?)/).map((part, i) => (i % 2 ? <span key={i} class="unbroken">{part}</span> : part))}</>
+);
+
 // Drawer shows details beside the page. Each tab has an address below at; Escape closes the drawer.
 export function Drawer(p: { title: string; close: string; at?: string; tabs?: readonly (readonly [string, string])[]; pane?: string; children: ComponentChildren }) {
   const self = useRef<HTMLElement>(null);

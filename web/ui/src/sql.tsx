@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { operate, send, usePoll, type Features } from "./api";
 import type { Editor } from "./editor";
 import { execute, maxRows, type Checked, type Result } from "./gateway";
-import { Problem } from "./parts";
+import { Problem, Unbroken } from "./parts";
 
 const checkDelay = 400; // milliseconds after the last key
 const pageRows = 100;
@@ -163,7 +163,7 @@ function Outcome({ of: { explain, state, result, error } }: { of: Run }) {
 
 const isNumber = (type: string) => /INT(EGER)?$|DECIMAL|FLOAT|DOUBLE/.test(type);
 
-function Rows({ of: { columns, rows } }: { of: Result }) {
+export function Rows({ of: { columns, rows } }: { of: Result }) {
   const [wanted, turn] = useState(0);
   const last = Math.max(Math.ceil(rows.length / pageRows) - 1, 0);
   const page = Math.min(wanted, last);
@@ -185,7 +185,7 @@ function Rows({ of: { columns, rows } }: { of: Result }) {
           </thead>
           <tbody>
             {rows.slice(page * pageRows, (page + 1) * pageRows).map((row, r) => (
-              <tr key={r}>{row.map((cell, i) => <td key={i} class={classes[i]}>{cell ?? <i class="soft">NULL</i>}</td>)}</tr>
+              <tr key={r}>{row.map((cell, i) => <td key={i} class={classes[i]}>{cell === null ? <i class="soft">NULL</i> : <Unbroken text={cell} />}</td>)}</tr>
             ))}
           </tbody>
         </table>

@@ -1,7 +1,7 @@
 // Topics of pipelines, with the jobs that publish and read them: all jobs that belong together, as one drawing.
 import { usePoll, type Schema, type Topic } from "./api";
 import { Drawing, type Way } from "./graph";
-import { count } from "./format";
+import { count, cut } from "./format";
 import { Problem } from "./parts";
 
 const width = 220;
@@ -69,7 +69,7 @@ function Joined({ topics, selected, states }: { topics: Topic[]; selected: strin
             <rect class={isTopic ? "frame topic" : "frame"} width={width} height={height} rx={isTopic ? height / 2 : 8} />
             <svg width={width - 12} height={height}>
               <text x={isTopic ? 24 : 12} y={25} font-weight="600">
-                {box.title.length > 26 ? box.title.slice(0, 25) + "…" : box.title}
+                {cut(box.title, 26)}
               </text>
               <text class="soft" x={isTopic ? 24 : 12} y={43}>
                 {box.about}

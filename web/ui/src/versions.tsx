@@ -54,7 +54,7 @@ export function VersionsView({ id, running }: { id: string; running: boolean }) 
                 <td>{status}</td>
                 <td class="wrap">{r.program}</td>
                 <td><code title={r.sha256}>{r.sha256.slice(0, 12)}</code></td>
-                <td>{time(r.since)}</td>
+                <td class="one">{time(r.since)}</td>
               </tr>
             ))}
           </tbody>

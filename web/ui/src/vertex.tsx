@@ -101,7 +101,7 @@ function Subtasks({ at }: { at: string }) {
                 <td class="n">
                   {count(s.metrics["write-records"])} · {bytes(s.metrics["write-bytes"])}
                 </td>
-                <td class="one">{time(s["start-time"])}</td>
+                <td title={time(s["start-time"])}>{time(s["start-time"]).slice(-8)}</td>
                 <td class="n">{duration(s.duration)}</td>
               </tr>
             ))}

@@ -1,0 +1,43 @@
+// What the vertices of a SQL job are called on the pages. Their names list all operators, and stay as they are because
+// metrics and the hash of the graph have them.
+import type { Job, PlanNode } from "./api";
+import { plain } from "./format";
+
+// A Headline has the table or the operation that a vertex is there for, and what else it does.
+export interface Headline {
+  title: string;
+  steps: string;
+}
+
+// These say little about a query, or are added by the planner.
+const plumbing = /^(Scan|Table|Project|TimeAttributes|Decode|Encode|Exchange|Pack|Changes|Upserts|DropKeepAlives|Relay|SinkMaterializer|Refill|\w+Enforcer)( |$)/;
+
+const operators = (n: PlanNode) => plain(n.description).split("\n").map((line) => line.replace(/^[\s:]*[+:]- /, ""));
+
+// A step has a title for when it comes first, and a word for when it follows another.
+function step(operator: string): { title: string; word: string; role?: string } {
+  const source = /^Source: (?:Source )?(.+)$/.exec(operator)?.[1];
+  const sink = /^Sink: (?:Sink )?(.+?)(?: \([\w-]+\))?$/.exec(operator)?.[1];
+  if (source) {
+    return { title: source, word: source, role: "source" };
+  }
+  return sink ? { title: sink, word: "into " + sink, role: "sink" } : { title: operator, word: operator.split(" ")[0]! };
+}
+
+function headline(chain: string[]): Headline {
+  const [first = step(chain[0]!), ...rest] = chain.filter((operator) => !plumbing.test(operator)).map(step);
+  return { title: first.title, steps: [...new Set([first.role, ...rest.map((s) => s.word)])].filter(Boolean).join(" · ") };
+}
+
+// headlines is empty unless the nodes are those of a SQL job. Other programs choose their names themselves.
+export function headlines(nodes: PlanNode[]): Map<string, Headline> {
+  const isSQL = nodes.some((n) => /^Source: (Source |Values(<|$))/.test(n.description));
+  return new Map(isSQL ? nodes.map((n) => [n.id, headline(operators(n))]) : []);
+}
+
+// withHeadlines returns a job whose vertices are named by them.
+export function withHeadlines(job: Job): Job {
+  const all = headlines(job.plan.nodes);
+  const name = (h?: Headline) => h && h.title + (h.steps && ` (${h.steps})`);
+  return { ...job, vertices: job.vertices.map((v) => ({ ...v, name: name(all.get(v.id)) ?? v.name })) };
+}
