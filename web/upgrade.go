@@ -176,6 +176,8 @@ func (s *Server) jobProgram(ctx context.Context, q *query) (any, error) {
 		Env: append([]string{}, slices.Sorted(maps.Keys(p.Env))...), Withheld: []string{},
 	}
 	spec, _ := sqljob.Of(p)
+	out.StoredTables = spec.Script.Facts
+	maps.DeleteFunc(out.StoredTables, func(key, _ string) bool { return !sqljob.IsStoredFact(key) })
 	settings := map[string]string{}
 	maps.Copy(settings, spec.Settings) // a SQL job keeps its planner settings only in the spec
 	maps.Copy(settings, p.Settings)

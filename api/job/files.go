@@ -37,16 +37,39 @@ type fileSet struct {
 	shipped bool // content came from the client, and the local disk is not read
 }
 
+// load takes the files that were shipped to this process, if there are any. The caller holds the lock.
+func (s *fileSet) load() error {
+	if s.content != nil {
+		return nil
+	}
+	files, err := shipped.Files()
+	if err != nil {
+		return err
+	}
+	s.content, s.shipped = map[string][]byte{}, files != nil || os.Getenv(EnvRole) == "worker"
+	maps.Copy(s.content, files)
+	return nil
+}
+
+// lookUp returns a side file that is not on a disk: a client gets it from fetch. It is empty if there is none.
+func (s *fileSet) lookUp(name string, fetch func() ([]byte, error)) ([]byte, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.load(); err != nil || s.shipped {
+		return s.content[name], err
+	}
+	content, err := fetch()
+	if len(content) > 0 {
+		s.content[name] = content
+	}
+	return content, err
+}
+
 func (s *fileSet) read(name string) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.content == nil {
-		files, err := shipped.Files()
-		if err != nil {
-			return nil, err
-		}
-		s.content, s.shipped = map[string][]byte{}, files != nil || os.Getenv(EnvRole) == "worker"
-		maps.Copy(s.content, files)
+	if err := s.load(); err != nil {
+		return nil, err
 	}
 	if s.shipped {
 		if content, ok := s.content[name]; ok {

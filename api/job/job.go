@@ -55,6 +55,7 @@ func Execute(ctx context.Context, name string, build func(env *stream.Env), opti
 		(*plan.Plan)(env).ParallelismIsCores()
 	}
 	(*plan.Plan)(env).Resumes = r.name == "" && conf.ExecutionStateRecoveryResume.Get(r.conf)
+	(*plan.Plan)(env).StoredTable = r.storedTables(ctx)
 	build(env)
 	sg, err := env.StreamGraph()
 	if err != nil {

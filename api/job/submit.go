@@ -43,6 +43,20 @@ func forwardedEnv() map[string][]byte {
 	return env
 }
 
+// connect returns a client of the cluster, and its options.
+func (r *role) connect() (_ *rest.Client, options rest.Options, err error) {
+	options = rest.FromConfig(r.conf)
+	options.Header = rest.HeaderOf(os.Environ())
+	if options.Token, err = cluster.ClientToken(r.conf); err != nil {
+		return nil, options, err
+	}
+	if options.TLS, err = cluster.ClientTLS(r.conf); err != nil {
+		return nil, options, err
+	}
+	client, err := rest.New(r.rest, options)
+	return client, options, err
+}
+
 // submit brings the job and this very binary to a JobManager, and follows the job unless that is not wanted.
 func submit(ctx context.Context, g *graph.JobGraph, r *role) (*Result, error) {
 	binary, err := os.Executable()
@@ -50,17 +64,7 @@ func submit(ctx context.Context, g *graph.JobGraph, r *role) (*Result, error) {
 		return nil, &InvocationError{fmt.Errorf("find the own binary: %w", err)}
 	}
 	binary = cmp.Or(os.Getenv(envBinary), binary)
-	token, err := cluster.ClientToken(r.conf)
-	if err != nil {
-		return nil, &InvocationError{err}
-	}
-	trust, err := cluster.ClientTLS(r.conf)
-	if err != nil {
-		return nil, &InvocationError{err}
-	}
-	options := rest.FromConfig(r.conf)
-	options.Header, options.Token, options.TLS = rest.HeaderOf(os.Environ()), token, trust
-	client, err := rest.New(r.rest, options)
+	client, options, err := r.connect()
 	if err != nil {
 		return nil, &InvocationError{err}
 	}

@@ -43,6 +43,8 @@ type JobProgram struct {
 	Env      []string          `json:"environmentNames"`
 	// Withheld names the settings that may be secret. The cluster adds those that the new program does not set.
 	Withheld []string `json:"withheldKeys"`
+	// StoredTables are the definitions that a SQL job has taken from the catalog. The content is opaque.
+	StoredTables map[string]string `json:"storedTables,omitempty"`
 }
 
 // UpgradeOptions adjust an upgrade or a rollback.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -77,6 +78,9 @@ func (a *app) plan(ctx context.Context, f runFlags, args []string) (*graph.JobGr
 
 // planOf runs a binary for its JobGraph. args begin with the program as the user has named it.
 func (a *app) planOf(ctx context.Context, binary string, args, environ []string) (*graph.JobGraph, error) {
+	if c, err := a.config(); err == nil { // The Table API may look up a table in the catalog of the cluster.
+		environ = append(slices.Clone(environ), jobbinary.EnvREST+"="+a.address(c))
+	}
 	raw, err := runPlan(ctx, binary, args[1:], environ, a.err)
 	if err != nil {
 		return nil, err

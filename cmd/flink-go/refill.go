@@ -196,6 +196,11 @@ func (a *app) runningOutline(
 		return none, err
 	}
 	script := session.Script{Name: "the running script", Text: []byte(text), Storage: like.Storage, Topic: like.Topic}
+	program, err := client.Program(ctx, id)
+	if err != nil {
+		return none, err
+	}
+	script.Facts = program.StoredTables // The catalog may have changed since.
 	plan, err := session.NewPlan(script, sqlSettings(c, settings), nil)
 	if err != nil {
 		return none, fmt.Errorf("a refill compares the script with the running one, which cannot be planned here: %w", err)

@@ -28,6 +28,8 @@ const (
 type Plan struct {
 	// Resumes says that the job is embedded, and continues from its checkpoints each time that its program starts.
 	Resumes bool
+	// StoredTable, unless it is nil, returns what the SQL catalog of the cluster has under a name, or "".
+	StoredTable func(name string) (string, error)
 
 	name     string
 	settings map[string]string

@@ -300,6 +300,7 @@ func (p *Plan) Next() Script {
 
 // Vocabulary returns the words that are known after the script.
 func (p *Plan) Vocabulary() sqljob.Vocabulary {
+	p.facts = maps.Clone(p.facts) // The jobs do not need what is looked up here.
 	v := sqljob.Vocabulary{Keywords: syntax.Keywords(), Functions: functionNames(), Tables: []sqljob.Table{}}
 	settings, _ := p.parseSettings()
 	names, _ := p.catalog.Objects(nil, false) // the current database exists

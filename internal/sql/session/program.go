@@ -35,6 +35,10 @@ func NewProgram(env *stream.Env) *Program {
 		p.plan().AssumeBatch(s.Batch)
 		p.build.Write(env, s, all)
 	}
+	if lookUp := p.plan().StoredTable; lookUp != nil {
+		p.store = &store{reference: lookUp, source: p.Source, parsed: map[string]*binder.Stored{}}
+		p.catalog.Store = p.store
+	}
 	p.warnAt = func(at syntax.Pos, text string) { p.plan().Warn(p.sourceAt(at).Name + ": " + text) }
 	for key, value := range p.plan().Settings() {
 		if conf.IsSQLKey(key) {
@@ -93,6 +97,9 @@ func (p *Program) Report(line, verb string, err error) {
 		if s.Text != "" {
 			err = s.Explain(err)
 		}
+	}
+	if p.store != nil {
+		err = errors.Join(err, p.store.failure(nil))
 	}
 	p.plan().FaultAt(line, verb+": "+err.Error())
 }

@@ -115,7 +115,7 @@ type planner struct {
 	facts   map[string]string
 	topics  func(name string) (schema string, err error) // see Script.Topic
 	storage *storage.Registry
-	store   *store                // nil in a Go program that has no cluster
+	store   *store                // nil in a test of a Go program
 	uses    func(name, by string) // see binder.Settings
 
 	forGateway   bool
