@@ -47,23 +47,28 @@ published version, the sources in a release archive, or a clone. Existing files 
 	}
 	c.Flags().StringVar(&module, "module", "", "module `path` (default: the name of the directory)")
 	c.Flags().StringVar(&source, "source", "", "`directory` of a flink-go clone to depend on")
-	c.Flags().BoolVar(&sql, "sql", false, "create a SQL script with its test and sample data, which need no Go toolchain")
+	c.Flags().BoolVar(&sql, "sql", false, "create materialized tables with tests and sample data, which need no Go toolchain")
 	return c
 }
 
 func (a *app) initSQL(dir string) error {
-	files := map[string][]byte{}
-	for _, name := range []string{"job.sql", "job.sqltest", "clicks.json"} {
+	absolute, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	files, quoted := map[string][]byte{}, strings.ReplaceAll(filepath.ToSlash(absolute), "'", "''")
+	for _, name := range []string{"clicks.sql", "pages.sql", "popular.sql", "tables.sqltest", "clicks/1.json"} {
 		content, err := fs.ReadFile(template, "template/sql/"+name)
 		if err != nil {
 			return err
 		}
-		files[name] = content
+		files[name] = []byte(strings.ReplaceAll(string(content), "/PROJECT", quoted))
 	}
 	if err := createFiles(dir, files, func() error { return nil }); err != nil {
 		return err
 	}
-	a.say("Created a SQL project. Next:\n  cd %s\n  flink-go sql test\n  flink-go sql -f job.sql", shellQuote(dir))
+	a.say("Created a SQL project. Next:\n  cd %s\n  flink-go sql test\n  flink-go cluster start\n  flink-go sql apply .\n"+
+		"  flink-go sql -t remote -e 'SELECT * FROM popular'", shellQuote(dir))
 	return nil
 }
 
@@ -105,9 +110,6 @@ func createFiles(dir string, files map[string][]byte, complete func() error) (er
 			return usage("%s already exists: choose another directory", filepath.Join(dir, name))
 		}
 	}
-	if err := os.MkdirAll(dir, 0o777); err != nil { //nolint:gosec // the user's umask applies
-		return err
-	}
 	defer func() {
 		if err != nil { // so that the command can be repeated
 			for name := range files {
@@ -116,7 +118,11 @@ func createFiles(dir string, files map[string][]byte, complete func() error) (er
 		}
 	}()
 	for name, content := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o666); err != nil { //nolint:gosec // likewise
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil { //nolint:gosec // the user's umask applies
+			return err
+		}
+		if err := os.WriteFile(path, content, 0o666); err != nil { //nolint:gosec // likewise
 			return err
 		}
 	}

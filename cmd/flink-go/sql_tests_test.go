@@ -19,15 +19,15 @@ func TestNewSQLProjectPassesItsTest(t *testing.T) {
 	}
 	expect(exitOK, "flink-go sql test", "init", "--sql", dir)
 	expect(exitUsage, "already exists", "init", "--sql", dir)
-	expect(exitOK, "1 passed, 0 failed", "sql", "test", dir)
+	expect(exitOK, "2 passed, 0 failed", "sql", "test", dir)
 	expect(exitUsage, "no test to run", "sql", "test", "--run", "nothing like it", dir)
 
-	script, err := os.ReadFile(filepath.Join(dir, "job.sql"))
+	script, err := os.ReadFile(filepath.Join(dir, "pages.sql"))
 	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, "job.sql"), bytes.Replace(script, []byte("COUNT(*)"), []byte("COUNT(DISTINCT page)"), 1), 0o644)
+		err = os.WriteFile(filepath.Join(dir, "pages.sql"), bytes.Replace(script, []byte("COUNT(*)"), []byte("COUNT(DISTINCT page)"), 1), 0o644)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect(exitFailure, "+ 2026-01-01 12:00:00.000 | /home | 1", "sql", "test", filepath.Join(dir, "job.sqltest"))
+	expect(exitFailure, "+ /home | 1", "sql", "test", filepath.Join(dir, "tables.sqltest"))
 }

@@ -102,6 +102,45 @@ func (project Project) Plan(stored *catalog.Catalog) (steps []catalog.Request, _
 	return steps, nil
 }
 
+// TableJob returns the job of the one materialized table of a script in a project's folder, or nil if it has none.
+func TableJob(script Script, settings map[string]string) (*Job, error) {
+	_, statements, err := parse(script)
+	statements = slices.DeleteFunc(statements, func(s syntax.Statement) bool {
+		_, materializes := s.Body.(*syntax.CreateMaterializedTable)
+		return !materializes
+	})
+	if err != nil || len(statements) == 0 {
+		return nil, err
+	} else if len(statements) > 1 {
+		return nil, fmt.Errorf("%s has several materialized tables: give each its own file", script.Name)
+	}
+	project, c := Project{Settings: settings}, new(catalog.Catalog)
+	if project.Scripts, err = ReadProject(filepath.Dir(script.Name)); err != nil {
+		return nil, err
+	}
+	if _, err = project.names(); err != nil {
+		return nil, err
+	}
+	if _, err = project.declare(c, nil); err != nil {
+		return nil, err
+	}
+	t := c.Find(statements[0].Body.(*syntax.CreateMaterializedTable).Table.Name[0])
+	if t == nil {
+		return nil, fmt.Errorf("%s is not one of the .sql files of its folder", script.Name)
+	}
+	spec := sqljob.Maintaining(&t.Definition)
+	return JobAt(spec.Script, spec.Settings, 0)
+}
+
+func parse(script Script) (*syntax.Source, []syntax.Statement, error) {
+	source, err := syntax.Decode(script.Name, script.Text)
+	if err != nil {
+		return nil, nil, err
+	}
+	statements, err := syntax.Parse(source)
+	return source, statements, source.Explain(err)
+}
+
 // names returns those that the project declares.
 func (project Project) names() (names []string, _ error) {
 	for _, script := range project.Scripts {
@@ -124,13 +163,9 @@ func (project Project) names() (names []string, _ error) {
 
 // declaredBy returns the names of the tables, views and materialized tables that a script of a project creates.
 func declaredBy(script Script) (names []string, _ error) {
-	source, err := syntax.Decode(script.Name, script.Text)
+	source, statements, err := parse(script)
 	if err != nil {
 		return nil, err
-	}
-	statements, err := syntax.Parse(source)
-	if err != nil {
-		return nil, source.Explain(err)
 	}
 	c := binder.NewCatalog()
 	_ = c.Use(&syntax.Use{Catalog: true, Name: []string{binder.ClusterCatalog}}) // It always exists.

@@ -112,6 +112,21 @@ func ReadFile(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, 4*syntax.MaxScriptSize+1))
 }
 
+func jobOf(script session.Script, settings map[string]string) (*session.Job, error) {
+	if j, err := session.TableJob(script, settings); j != nil || err != nil {
+		return j, err
+	}
+	p, err := session.NewPlan(script, settings, nil)
+	if err != nil {
+		return nil, err
+	}
+	if n := len(p.Jobs()); n != 1 {
+		return nil, fmt.Errorf("%s has %d jobs, but a test needs one: a SELECT, an INSERT, a statement set or a "+
+			"materialized table", script.Name, n)
+	}
+	return p.Jobs()[0], nil
+}
+
 func (r *run) load(path string) (*version, error) {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(r.file.Path), path)
@@ -120,14 +135,11 @@ func (r *run) load(path string) (*version, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := session.NewPlan(session.Script{Name: path, Text: text}, r.settings, nil)
+	j, err := jobOf(session.Script{Name: path, Text: text}, r.settings)
 	if err != nil {
 		return nil, err
 	}
-	if n := len(p.Jobs()); n != 1 {
-		return nil, fmt.Errorf("%s has %d jobs, but a test needs one: a SELECT, an INSERT or a statement set", path, n)
-	}
-	v := &version{job: p.Jobs()[0], stored: map[string][]row{}}
+	v := &version{job: j, stored: map[string][]row{}}
 	if r.version != nil {
 		v.stored = r.stored
 	}

@@ -1,0 +1,1 @@
+CREATE MATERIALIZED TABLE popular AS SELECT page, clicks FROM pages WHERE clicks >= 3;
