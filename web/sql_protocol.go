@@ -31,10 +31,12 @@ func (s *Server) admitToSQL(ctx context.Context, token string) (a sqlgateway.Adm
 	switch {
 	case len(s.access.tokens) > 0 && !known:
 		return a, errors.New("the password is no token of this cluster")
+	case known && t.Role < Submitter: // As over REST, role view sees no records.
+		return a, fmt.Errorf("SQL needs a token of role %s, and this one has role %s", Submitter, t.Role)
 	case !conf.WebSubmitEnable.Get(s.cfg.Conf):
 		return a, fmt.Errorf("SQL is disabled, because %s is false", conf.WebSubmitEnable.Key)
 	}
-	a.Owner, a.MaySubmit = t.Name, len(s.access.tokens) == 0 || t.Role >= Submitter
+	a.Owner = t.Name
 	if s.cfg.Leader == nil {
 		return a, nil
 	}

@@ -40,8 +40,10 @@ func TestPostgresClients(t *testing.T) {
 		}
 	}
 	t.Run("tokens", func(t *testing.T) {
-		if _, err := pgx.Connect(t.Context(), base+"wrong"); err == nil || !strings.Contains(err.Error(), "no token") {
-			t.Error(err)
+		for password, want := range map[string]string{"wrong": "no token", viewer: "role submit"} {
+			if _, err := pgx.Connect(t.Context(), base+password); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v", password, err)
+			}
 		}
 	})
 	t.Run("pgx", func(t *testing.T) {
@@ -131,9 +133,9 @@ func TestPostgresClients(t *testing.T) {
 			return tag.RowsAffected()
 		}
 		before := jobs()
-		run(t, []string{"usr|total\nann|4\n(1 row)", "2|bob\n", "(2 rows)", "usr\n(0 rows)", "|totals|", "role submit"},
-			"psql", "-XA", base+viewer, "-c", "SELECT * FROM totals WHERE usr = 'ann'", "-c", "SELECT total, usr FROM totals",
-			"-c", "SELECT usr FROM totals LIMIT 0", "-c", `\dt`, "-c", "DROP MATERIALIZED TABLE totals")
+		run(t, []string{"usr|total\nann|4\n(1 row)", "2|bob\n", "(2 rows)", "usr\n(0 rows)", "|totals|"},
+			"psql", "-XA", base+token, "-c", "SELECT * FROM totals WHERE usr = 'ann'", "-c", "SELECT total, usr FROM totals",
+			"-c", "SELECT usr FROM totals LIMIT 0", "-c", `\dt`)
 		if after := jobs(); after != before {
 			t.Errorf("plain reads started %d jobs", after-before)
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -88,7 +87,7 @@ func (c *conn) columnsOf(ctx context.Context, s *statement) ([]column, error) {
 	} else if read != nil {
 		return read.columns, nil
 	}
-	if err := c.permit(ctx, s); err != nil {
+	if err := c.permit(s); err != nil {
 		return nil, err
 	}
 	a, err := c.plan(ctx, s)
@@ -113,22 +112,9 @@ func (c *conn) plan(ctx context.Context, s *statement) (*sqljob.Answer, error) {
 	return a, err
 }
 
-// listsOrDescribes matches statements that only look at names. DESCRIBE of a string would read a file.
-var listsOrDescribes = regexp.MustCompile(`(?i)^(SHOW (TABLES|VIEWS|MATERIALIZED TABLES|TOPICS|JOBS|DATABASES|` +
-	`CATALOGS|CURRENT DATABASE|CURRENT CATALOG)|DESC(RIBE)? ((\w+|"[^"]+"|` + "`[^`]+`" + `)\.?)+)$`)
-
-// permit checks a statement that is no plain read. It precedes planning, which looks at the files that a query names.
-func (c *conn) permit(ctx context.Context, s *statement) error {
-	switch {
-	case !c.MaySubmit && !listsOrDescribes.MatchString(s.plain):
-		if s.pick != nil { // It names no file, and may only be misspelled.
-			if _, err := c.plan(ctx, s); err != nil {
-				return err
-			}
-		}
-		return refuse("42501", "this needs a token of role submit: role view can list and describe tables, and pick "+
-			"columns of a materialized table, with = on its whole key or a LIMIT")
-	case c.isReadOnly() && !s.isQuery() && !slices.Contains([]string{"SET", "RESET", "USE"}, s.verb()):
+// permit refuses a change in a read-only transaction.
+func (c *conn) permit(s *statement) error {
+	if c.isReadOnly() && !s.isQuery() && !slices.Contains([]string{"SET", "RESET", "USE"}, s.verb()) {
 		return refuse("25006", "cannot execute %s in a read-only transaction", s.verb())
 	}
 	return nil
@@ -148,7 +134,7 @@ func (c *conn) execute(ctx context.Context, p *portal) (*result, error) {
 			return r, err
 		}
 	}
-	if err := c.permit(ctx, p.statement); err != nil {
+	if err := c.permit(p.statement); err != nil {
 		return nil, err
 	}
 	if p.parameters != nil && !p.isQuery() && p.verb() != "INSERT" {

@@ -43,7 +43,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// cluster is a real server, gateway and table, with a fake planner and fake jobs. Its tokens are submit and view.
+// cluster is a real server, gateway and table, with a fake planner and fake jobs. Its token is submit.
 // totals is a materialized table, endless is a job with pages of 1,000 rows, and quiet is one without rows.
 type cluster struct {
 	t       *testing.T
@@ -101,12 +101,12 @@ func listen(ctx context.Context) net.Listener {
 
 func (c *cluster) admit(_ context.Context, token string) (a sqlgateway.Admission, err error) {
 	switch {
-	case token != "submit" && token != "view":
+	case token != "submit":
 		return a, errors.New("no token")
 	case c.standby.Load():
 		return a, core.E("find the leader", core.Unavailable, "", errors.New("standby"))
 	}
-	return sqlgateway.Admission{MaySubmit: token == "submit", Over: c.over}, nil
+	return sqlgateway.Admission{Over: c.over}, nil
 }
 
 var (

@@ -57,7 +57,7 @@ func TestTLS(t *testing.T) {
 
 func TestTokensAndTheLimitOfConnections(t *testing.T) {
 	c := newCluster(t, func(h *sqlgateway.Host) { h.MaxConnections = 2 })
-	first, second := c.connect(""), c.connect("password=view max_protocol_version=3.2")
+	first, second := c.connect(""), c.connect("max_protocol_version=3.2")
 	for parameters, want := range map[string]string{"password=other": "28P01", "password=''": "28P01", "": "53300"} {
 		if got := c.refusal(parameters); got != want {
 			t.Errorf("%q: got %s, want %s", parameters, got, want)
@@ -85,33 +85,6 @@ func TestAStandbySendsClientsOnAndANewLeaderEndsSessions(t *testing.T) {
 		t.Error("the query has ended as if it were complete")
 	}
 	<-leader.canceled
-}
-
-func TestRoleViewOnlyReadsMaterializedTables(t *testing.T) {
-	c := newCluster(t, nil)
-	conn := c.connect("password=view")
-	for _, text := range []string{
-		"SELECT * FROM '/etc/x.csv'", "DESCRIBE '/etc/x.csv'", "SELECT * FROM totals, '/etc/x.csv'",
-		"SELECT * FROM totals WHERE usr IN (SELECT s FROM '/etc/x.csv')", "SELECT * FROM totals WHERE a IN (TABLE 'x')",
-		"SELECT * FROM totals /*+ OPTIONS('a' = '${file:/etc/x}') */", "SELECT COUNT(*) FROM totals",
-		"EXPLAIN SELECT * FROM totals", "INSERT INTO t VALUES (1)", "DROP MATERIALIZED TABLE totals", "STOP JOB 'x'",
-		"CREATE VIEW v AS VALUES (1)", "SET 'a' = 'b'", "SET", "SHOW CREATE TABLE t",
-	} {
-		check(t, conn, text, "42501")
-		_, err := conn.Prepare(t.Context(), "", text, nil)
-		if err == nil {
-			err = conn.ExecPrepared(t.Context(), "", nil, nil, nil).Read().Err
-		}
-		if planned, _ := c.counts(); codeOf(err) != "42501" || planned > 0 {
-			t.Fatalf("%s: %v, and %d statements were planned", text, err, planned)
-		}
-	}
-	check(t, conn, "SELECT * FROM totals WHERE usr = 'u7'", "[[u7 7]]", "SELECT * FROM endless", "42501",
-		"SELECT wrong FROM totals", "42000", "SHOW TABLES", "[[totals]]", `DESCRIBE "a b".totals`, "[[totals]]",
-		"BEGIN READ WRITE; INSERT INTO t VALUES (1)", "42501")
-	if _, submitted := c.counts(); submitted > 0 {
-		t.Errorf("%d jobs were started", submitted)
-	}
 }
 
 func await(t *testing.T, done func() bool) {

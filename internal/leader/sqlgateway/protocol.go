@@ -25,12 +25,10 @@ type Host struct {
 	Admit func(ctx context.Context, token string) (Admission, error)
 }
 
-// Admission is what a client may do.
+// Admission describes a client that may use SQL.
 type Admission struct {
 	Owner string
-	// MaySubmit is false for a client that may only read materialized tables, and list and describe tables.
-	MaySubmit bool
-	Over      <-chan struct{} // closed when the leader changes
+	Over  <-chan struct{} // closed when the leader changes
 }
 
 // Pin keeps a session open until Close, however long it is idle.
