@@ -186,9 +186,11 @@ var edits = []edit{
 	},
 	{
 		"windows stay when slices would do", []string{
-			"INSERT INTO bag (k, a) SELECT cust, COUNT(*)" + hopping + byWindow + " HAVING MAX(id + SECOND(window_end)) >= 0",
+			"INSERT INTO bag (k, a) SELECT cust, COUNT(*)" + hopping + byWindow +
+				" HAVING MAX(id + SECOND(window_end)) >= 0",
 			"INSERT INTO bag (k, a) SELECT cust, COUNT(*)" + hopping + byWindow,
-		}, []string{"removed MAX(orders.id + EXTRACT(SECOND, window_end))"}, bag("SELECT cust, COUNT(*)" + hopping + byWindow),
+		}, []string{"removed MAX(orders.id + EXTRACT(SECOND, window_end))"},
+		bag("SELECT cust, COUNT(*)" + hopping + byWindow),
 	},
 	{
 		"a wider argument in slices", []string{

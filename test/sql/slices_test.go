@@ -152,8 +152,8 @@ func TestAWeekSlidesByTheMinute(t *testing.T) {
 		output, err := execute(t, fmt.Sprintf(`SET 'execution.runtime-mode' = '%s'; SET 'parallelism.default' = '1';
 			SET 'table.local-time-zone' = 'UTC';
 			CREATE TABLE t (id BIGINT, ts AS TO_TIMESTAMP_LTZ(id * 60000, 3), WATERMARK FOR ts AS ts)
-			WITH ('connector' = 'datagen', 'fields.id.kind' = 'sequence', 'fields.id.start' = '0', 'fields.id.end' = '%d',
-				'rows-per-second' = '1000000');
+			WITH ('connector' = 'datagen', 'fields.id.kind' = 'sequence', 'fields.id.start' = '0',
+				'fields.id.end' = '%d', 'rows-per-second' = '1000000');
 			SELECT CONCAT_WS(' ', CAST(COUNT(DISTINCT id) AS STRING), CAST(CAST(SUM(id * 0E0 + 1) AS INT) AS STRING))
 			FROM HOP(TABLE t, DESCRIPTOR(ts), INTERVAL '1' MINUTE, INTERVAL '7' DAY) GROUP BY window_start, window_end`,
 			mode, rows-1))

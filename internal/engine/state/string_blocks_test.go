@@ -51,7 +51,7 @@ func TestHiddenStringsLastAsLongAsTheirLists(t *testing.T) {
 			return true
 		})
 		if !slices.Equal(got, want[key]) {
-			t.Fatalf("step %d: key %q has %d strings, or others than the %d that it got", i, key, len(got), len(want[key]))
+			t.Fatalf("step %d: the %d strings of key %q are not the %d that it got", i, len(got), key, len(want[key]))
 		}
 	}
 	for key := range want {

@@ -43,8 +43,8 @@ type Operator struct {
 	Keys   []Term  `json:"keys,omitempty"`
 	Inputs []Input `json:"inputs,omitempty"`
 	Calls  []Call  `json:"calls,omitempty"`
-	// SliceBounds are, if windows are stored as slices, the places of the Keys that their keys leave out. An operator that
-	// has restored state without them never stores slices.
+	// SliceBounds are, if windows are stored as slices, the places of the Keys that their keys leave out. An operator
+	// that has restored state without them never stores slices.
 	SliceBounds []int `json:"sliceBounds,omitempty"`
 	// Feeds is all that other operators derive from this one's updating result. If it grows, the operator replays.
 	Feeds []string `json:"feeds,omitempty"`

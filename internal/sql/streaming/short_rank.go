@@ -69,7 +69,8 @@ func (b *bestRows) entries(dst []entry) []entry {
 func (b *bestRows) set(rows []candidate) {
 	var room [2 * binary.MaxVarintLen32]byte
 	lengths := func(c candidate) []byte {
-		return binary.AppendUvarint(binary.AppendUvarint(room[:0], uint64(len(c.sortKey)+len(c.row))), uint64(len(c.sortKey)))
+		ofEntry := binary.AppendUvarint(room[:0], uint64(len(c.sortKey)+len(c.row)))
+		return binary.AppendUvarint(ofEntry, uint64(len(c.sortKey)))
 	}
 	size := 0
 	for _, c := range rows {

@@ -47,7 +47,8 @@ type sliceAggregation struct {
 }
 
 func newSliceAggregation(groups *aggregation, w Windows) *sliceAggregation {
-	a := &sliceAggregation{aggregation: groups, windows: w, slices: newValue[aggregate.Slices](groups.keyed, slicesState)}
+	a := &sliceAggregation{aggregation: groups, windows: w}
+	a.slices = newValue[aggregate.Slices](a.keyed, slicesState)
 	a.slicer = aggregate.NewSlicer(a.op.Calls, w.Window.Step, newStore[aggregate.Slice](a.keyed, moreSlicesState))
 	a.calls, a.op.Calls = a.op.Calls, a.slicer.Results()
 	return a
