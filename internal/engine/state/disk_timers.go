@@ -65,12 +65,10 @@ func (t *diskTimers) find(timer []byte) (int, bool) {
 	return slices.BinarySearchFunc(t.first, timer, func(a, b []byte) int { return bytes.Compare(b, a) })
 }
 
-func (t *diskTimers) Set(at int64) {
+func (t *diskTimers) Set(at int64, isNew bool) {
 	timer := t.timer(at)
 	if t.onDisk(timer) {
-		_, ok, err := t.cache.kv.Get(t.buf, nil)
-		t.fault(err)
-		if !ok {
+		if isNew || !t.isStored() {
 			t.fault(t.cache.kv.Set(t.buf, nil))
 			t.stored++
 		}
@@ -84,6 +82,13 @@ func (t *diskTimers) Set(at int64) {
 	if len(t.first) > soonest {
 		t.spill()
 	}
+}
+
+// isStored reports whether the disk has the timer that was made last.
+func (t *diskTimers) isStored() bool {
+	_, ok, err := t.cache.kv.Get(t.buf, nil)
+	t.fault(err)
+	return ok
 }
 
 func (t *diskTimers) copy(timer []byte) []byte {
@@ -140,9 +145,7 @@ func (t *diskTimers) fill() {
 func (t *diskTimers) Cancel(at int64) {
 	timer := t.timer(at)
 	if t.onDisk(timer) {
-		_, ok, err := t.cache.kv.Get(t.buf, nil)
-		t.fault(err)
-		if ok {
+		if t.isStored() {
 			t.fault(t.cache.kv.Delete(t.buf))
 			t.stored--
 		}

@@ -93,7 +93,7 @@ func (t *Timers) bucket(at int64) *bucket { return (*bucket)(t.buckets.get(at)) 
 // Set sets a timer of the current key; if it has one at that time, nothing changes.
 func (t *Timers) Set(at int64) {
 	if t.disk != nil {
-		t.disk.Set(at)
+		t.disk.Set(at, false)
 		return
 	}
 	row, own, _ := t.ref()
@@ -106,6 +106,15 @@ func (t *Timers) Set(at int64) {
 	}
 	t.appendRow((*bucket)(b), row)
 	t.live++
+}
+
+// SetNewTimer is Set for a caller who knows that the key has no timer at that time. On disk that saves a read.
+func SetNewTimer(t *Timers, at int64) {
+	if t.disk != nil {
+		t.disk.Set(at, true)
+	} else {
+		t.Set(at)
+	}
 }
 
 // Cancel removes the current key's timer at that time, if there is one.

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/flink-go/flink-go/graph/operator"
+	backend "github.com/flink-go/flink-go/internal/engine/state"
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
@@ -87,11 +88,11 @@ func (a *sliceAggregation) row(_ int, r *keyedRow) {
 			a.slicer.Add(all, s, a.cutFields(rest))
 		}
 	})
-	if isNew {
-		a.timers.Set(a.closes(first))
-	} else if all.Next != next {
+	if !isNew && all.Next != next {
 		a.timers.Cancel(a.closes(next))
-		a.timers.Set(a.closes(first))
+	}
+	if isNew || all.Next != next {
+		backend.SetNewTimer(a.timers, a.closes(first))
 	}
 }
 
@@ -117,7 +118,7 @@ func (a *sliceAggregation) timer(int64) {
 	a.results = a.appendResults(a.results[:0], &a.emitted, true)
 	a.buf = append(a.windows.appendKey(a.buf[:0], a.key, all.Next), a.results...)
 	if a.slicer.Advance(all) {
-		a.timers.Set(a.closes(all.Next))
+		backend.SetNewTimer(a.timers, a.closes(all.Next))
 	} else {
 		a.slices.Clear()
 	}
