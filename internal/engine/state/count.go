@@ -39,6 +39,8 @@ func (r *Rows) count(entries map[string]int) {
 			sum(c.name, func() int { return 1 })
 		case *List:
 			sum(c.name, c.Len)
+		case *PackedList:
+			sum(c.name, c.Len)
 		case *Map:
 			sum(c.name, c.Len)
 		case *Timers:

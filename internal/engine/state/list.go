@@ -18,8 +18,6 @@ type List struct {
 	valueOffset uintptr // within a node
 	cursor      uint32
 	disk        *diskList // nil: heap
-	// strings, if not nil, has the bytes of the elements. A node then has the number of a block after its link.
-	strings *stringBlocks
 }
 
 // nodeArena holds the nodes of a key group. Free nodes stay in the arena as a chain, so that clearing a list need not
@@ -88,34 +86,6 @@ func NewList(sc *Scope, name string, t reflect.Type) (*List, error) {
 	return l, nil
 }
 
-// NewStringList is NewList for strings that leave in about the order of their arrival, or never. On the heap they share
-// large blocks, and cost the garbage collector nothing. The functions of Filter and Sweep must not change them.
-func NewStringList(sc *Scope, name string) (*List, error) {
-	l, err := NewList(sc, name, reflect.TypeFor[string]())
-	if err != nil || l.disk != nil {
-		return l, err
-	}
-	node, offsets := structOf(reflect.TypeFor[[2]uint32](), hiddenString)
-	l.strings, l.valueOffset = newStringBlocks(), offsets[1]
-	for i := range l.nodes {
-		l.nodes[i].elem = node
-	}
-	return l, nil
-}
-
-// hiddenString has the size of a string's header, and no pointer. Something else must keep the bytes alive.
-var hiddenString = reflect.TypeFor[[2]uintptr]()
-
-func blockOf(node rawmem.Pointer) *uint32 { return &(*[2]uint32)(node)[1] }
-
-// forgetValue lets go of what the value of a node refers to.
-func (l *List) forgetValue(node rawmem.Pointer) {
-	l.value.layout.Clear(rawmem.Add(node, l.valueOffset), 1)
-	if l.strings != nil {
-		l.strings.release(*blockOf(node))
-	}
-}
-
 func (l *List) valueOf(node rawmem.Pointer) any {
 	return l.value.layout.Box(rawmem.Add(node, l.valueOffset))
 }
@@ -123,18 +93,14 @@ func (l *List) valueOf(node rawmem.Pointer) any {
 // Append adds a deep copy of *v to the list of the current key.
 func (l *List) Append(v any) {
 	from := l.value.layout.Unbox(v)
-	switch {
-	case l.disk != nil:
+	if l.disk != nil {
 		l.disk.Append(from)
-	case l.strings != nil:
-		node := l.extend()
-		*(*string)(rawmem.Add(node, l.valueOffset)), *blockOf(node) = l.strings.add(*(*string)(from))
-	default:
-		l.value.store(rawmem.Add(l.extend(), l.valueOffset), from)
+	} else {
+		l.value.store(l.extend(), from)
 	}
 }
 
-// extend adds a node on the heap, whose value the caller overwrites.
+// extend adds an element on the heap, which the caller overwrites.
 func (l *List) extend() rawmem.Pointer {
 	row, e, _ := l.ref()
 	head, nodes := chainAt(e), &l.nodes[l.group(row)]
@@ -146,7 +112,7 @@ func (l *List) extend() rawmem.Pointer {
 	}
 	head.last = number + 1
 	head.n++
-	return node
+	return rawmem.Add(node, l.valueOffset)
 }
 
 // Each ranges over the list of the current key, in the order of Append. A pointer is valid for one iteration. The loop
@@ -194,7 +160,7 @@ func (l *List) Clear() {
 	nodes := &l.nodes[l.group(row)]
 	for next := chainAt(e).first; next != 0 && l.value.HasPointers(); {
 		node := nodes.at(next - 1)
-		l.forgetValue(node)
+		l.value.layout.Clear(rawmem.Add(node, l.valueOffset), 1)
 		next = *nextOf(node)
 	}
 	nodes.put(*chainAt(e))
@@ -221,7 +187,7 @@ func (l *List) filter(row uint32, head *chain, drop func(v any) bool) (empty boo
 		node := nodes.at(number)
 		if drop(l.valueOf(node)) {
 			*link = *nextOf(node)
-			l.forgetValue(node)
+			l.value.layout.Clear(rawmem.Add(node, l.valueOffset), 1)
 			nodes.put(chain{number + 1, number + 1, 1})
 			head.n--
 		} else {

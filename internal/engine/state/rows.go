@@ -112,6 +112,9 @@ func makeRows(b *Backend, key *Type) (*Rows, error) {
 	return r, nil
 }
 
+// hiddenString has the size of a string's header, and no pointer. Something else must keep the bytes alive.
+var hiddenString = reflect.TypeFor[[2]uintptr]()
+
 // InlineKeys keeps string keys of up to n bytes within their rows, which saves an allocation per key and a cache miss
 // per lookup. If no key is expected to be longer, the garbage collector need not scan the rows either. Call it before
 // the first SetKey.

@@ -1,12 +1,11 @@
 package state
 
-import "github.com/flink-go/flink-go/internal/sys/rawmem"
-
 // The sizes of the blocks of stringBlocks, in bytes.
-const minStringBlock, maxStringBlock = 256, 1 << 20
+const minStringBlock, maxStringBlock = 256, 64 << 10
 
-// stringBlocks holds the bytes of strings whose headers lie where the garbage collector does not look. It counts the
-// strings of each block in its place. A block is never written twice, so a string that was read from it stays valid.
+// stringBlocks holds bytes to which nodes refer by numbers, so that the garbage collector need not look at the nodes.
+// It counts the users of each block in its place. A block is never written twice, so a string that was read from it
+// stays valid.
 type stringBlocks struct {
 	blocks  []stringBlock
 	free    []uint32 // numbers of blocks
@@ -14,29 +13,30 @@ type stringBlocks struct {
 }
 
 type stringBlock struct {
-	bytes   []byte
-	strings int
+	bytes []byte
+	users int
 }
 
-func newStringBlocks() *stringBlocks { return &stringBlocks{blocks: make([]stringBlock, 1)} }
-
-// add returns a copy of s, which lasts until it is released from its block.
-func (t *stringBlocks) add(s string) (clone string, block uint32) {
+// reserve returns the place of some bytes, which last until they are released from their block.
+func (t *stringBlocks) reserve(size int) (block, start uint32) {
+	if t.blocks == nil {
+		t.newBlock(0)
+	}
 	block = t.current
 	switch b := t.blocks[block].bytes; {
-	case len(s) <= cap(b)-len(b):
-	case len(s) > maxStringBlock/64:
-		block = t.newBlock(len(s))
+	case size <= cap(b)-len(b):
+	case size > maxStringBlock/8:
+		block = t.newBlock(size)
 	default:
 		full := block
-		block = t.newBlock(max(min(2*cap(b), maxStringBlock), minStringBlock, len(s)))
+		block = t.newBlock(max(min(2*cap(b), maxStringBlock), minStringBlock, size))
 		t.current = block
 		t.dropIfEmpty(full)
 	}
 	b := &t.blocks[block]
-	start := len(b.bytes)
-	b.bytes, b.strings = append(b.bytes, s...), b.strings+1
-	return rawmem.String(b.bytes[start:]), block
+	used := len(b.bytes)
+	b.bytes, b.users = b.bytes[:used+size], b.users+1
+	return block, uint32(used)
 }
 
 func (t *stringBlocks) newBlock(size int) uint32 {
@@ -51,12 +51,12 @@ func (t *stringBlocks) newBlock(size int) uint32 {
 }
 
 func (t *stringBlocks) release(block uint32) {
-	t.blocks[block].strings--
+	t.blocks[block].users--
 	t.dropIfEmpty(block)
 }
 
 func (t *stringBlocks) dropIfEmpty(block uint32) {
-	if t.blocks[block].strings == 0 && block != t.current {
+	if t.blocks[block].users == 0 && block != t.current {
 		t.blocks[block].bytes, t.free = nil, append(t.free, block)
 	}
 }

@@ -20,7 +20,7 @@ func TestHiddenStringsLastAsLongAsTheirLists(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows.InlineKeys(8, true)
-	list, err := NewStringList(&rows.Scope, "list")
+	list, err := NewPackedList(&rows.Scope, "list")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,10 +33,6 @@ func TestHiddenStringsLastAsLongAsTheirLists(t *testing.T) {
 		case 0:
 			list.Clear()
 			delete(want, key)
-		case 1:
-			isOdd := func(s string) bool { return len(s)%2 == 1 }
-			list.Filter(func(v any) bool { return isOdd(*v.(*string)) })
-			want[key] = slices.DeleteFunc(want[key], isOdd)
 		default:
 			s := strings.Repeat(strconv.Itoa(i), r.IntN(1<<r.IntN(14)))
 			list.Append(&s)
@@ -58,7 +54,9 @@ func TestHiddenStringsLastAsLongAsTheirLists(t *testing.T) {
 		enter(key)
 		list.Clear()
 	}
-	if blocks := list.strings; len(blocks.free) != len(blocks.blocks)-1 {
-		t.Errorf("%d of %d blocks are free, want all but the current one", len(blocks.free), len(blocks.blocks))
+	for _, g := range list.groups {
+		if len(g.bytes.free) < len(g.bytes.blocks)-1 {
+			t.Errorf("%d of %d blocks are free, want all but the current one", len(g.bytes.free), len(g.bytes.blocks))
+		}
 	}
 }

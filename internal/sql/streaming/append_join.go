@@ -14,7 +14,7 @@ import (
 // appendJoin is the inner join of inputs without updates, also within windows. Its condition is a filter downstream.
 type appendJoin struct {
 	pairing
-	stored [2]*backend.List // of packed rows
+	stored [2]rowList // a *backend.List with a time to live
 
 	// With a time to live: the processing times of the last rows in stored, and of those that were kept alive since.
 	arrivals [2]*backend.List
@@ -26,6 +26,14 @@ type appendJoin struct {
 	withPartner func(row any) bool
 }
 
+// rowList is a state with a list of packed rows for each key.
+type rowList interface {
+	Append(row any)
+	Each(yield func(row any) bool)
+	Len() int
+	Clear()
+}
+
 // AppendJoin returns that operator.
 func AppendJoin(n *logical.Node, op logical.Join) Keyed {
 	return newKeyed(n, op.Keys, State{"all rows of both inputs", until(op.Closing)}, newAppendJoin)
@@ -35,10 +43,10 @@ func newAppendJoin(k *keyed) *appendJoin {
 	j := &appendJoin{pairing: newPairing(k)}
 	for i, name := range sideNames {
 		var err error
-		if k.spec.Expires() { // in a shared block, one key that stays would hold the rows of all others in memory
+		if k.spec.Expires() { // one key that stays would hold the packed rows of all others in memory
 			j.stored[i], err = backend.NewList(&k.rows.Scope, name, reflect.TypeFor[string]())
 		} else {
-			j.stored[i], err = backend.NewStringList(&k.rows.Scope, name)
+			j.stored[i], err = backend.NewPackedList(&k.rows.Scope, name)
 		}
 		k.err = errors.Join(k.err, err)
 	}
@@ -101,7 +109,7 @@ func (j *appendJoin) expireRows(input int, cutoff int64) (oldest int64, remains 
 		return true
 	})
 	var kept []int64
-	j.stored[input].Filter(func(row any) (drop bool) {
+	j.stored[input].(*backend.List).Filter(func(row any) (drop bool) {
 		at := max(times[0], renewed[*row.(*string)])
 		times = times[1:]
 		if at > cutoff {
