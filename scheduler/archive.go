@@ -58,6 +58,8 @@ type JobVersion struct {
 	Program string       `json:"program"` // file name
 	Blob    core.BlobKey `json:"blob"`
 	Since   int64        `json:"since"` // ms since 1970
+	// Script is the SHA-256 of the script of a SQL job, whose versions usually have the same binary.
+	Script string `json:"scriptSha256,omitempty"`
 }
 
 // ArchivedVertex is the status snapshot of a JobVertex.

@@ -873,6 +873,7 @@ components:
         number: {type: integer, description: 1 is the submitted program.}
         program: {type: string}
         sha256: {type: string}
+        scriptSha256: {type: string, description: "Of the script of a SQL job, with its secrets masked."}
         since: {type: integer, format: int64}
     Worker:
       type: object

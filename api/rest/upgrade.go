@@ -34,6 +34,8 @@ type JobVersion struct {
 	Program string       `json:"program"` // file name
 	Blob    core.BlobKey `json:"sha256"`
 	Since   int64        `json:"since"` // ms since 1970
+	// Script is the SHA-256 of the script of a SQL job, whose versions usually have the same binary.
+	Script string `json:"scriptSha256,omitempty"`
 }
 
 // JobProgram is the answer to GET /jobs/:jobid/program: what an upgrade inherits, except for secrets.

@@ -22,6 +22,7 @@ type moveTarget struct {
 	kind     move.Kind
 	to       *graph.JobGraph
 	version  *pb.JobVersion          // of `to`, in an upgrade
+	script   string                  // the digest of that version's, for a SQL job
 	store    func(*pb.RegisteredJob) // makes `to` the stored graph
 	refill   *jobRefill              // nil unless the upgrade rebuilds state with a refill
 	rollback bool

@@ -51,8 +51,9 @@ type jobManagerRunner struct {
 	updates   []func(*pb.RegisteredJob) // pending asynchronous updates of record
 	updating  bool
 
-	move  *jobMove                                 // the rescale or upgrade in progress, or nil
-	moves map[string]scheduler.CheckpointOperation // outcomes of moves, by trigger ID
+	move    *jobMove                                 // the rescale or upgrade in progress, or nil
+	moves   map[string]scheduler.CheckpointOperation // outcomes of moves, by trigger ID
+	scripts map[scheduler.JobVersion]string          // see addScript
 
 	original core.BlobKey   // the program of a job that was never upgraded
 	programs []core.BlobKey // the references that this job holds in Dispatcher.programs

@@ -121,14 +121,17 @@ func (d *Dispatcher) upgrade(r *jobManagerRunner, to *graph.JobGraph, number int
 		Number: number, Program: to.Program.Blob.Bytes(), ProgramName: to.Program.Name,
 		SinceMillis: d.now().UnixMilli(), TriggerId: trigger,
 	}
-	return moveTarget{kind: move.Upgrade, to: to, version: version, store: func(stored *pb.RegisteredJob) {
+	store := func(stored *pb.RegisteredJob) {
 		stored.JobGraph, stored.Version, stored.Previous = raw, version, previous
-	}}, nil
+	}
+	return moveTarget{kind: move.Upgrade, to: to, version: version, script: sqljob.Digest(&to.Program), store: store}, nil
 }
 
 // version is the stored version of the job.
-func (r *jobManagerRunner) version() *pb.JobVersion {
-	if v := r.entry().GetVersion(); v != nil {
+func (r *jobManagerRunner) version() *pb.JobVersion { return r.versionIn(r.entry()) }
+
+func (r *jobManagerRunner) versionIn(entry *pb.RegisteredJob) *pb.JobVersion {
+	if v := entry.GetVersion(); v != nil {
 		return v
 	}
 	job := r.job
@@ -149,14 +152,38 @@ func (r *jobManagerRunner) entry() *pb.RegisteredJob {
 }
 
 func (r *jobManagerRunner) versions() *scheduler.JobVersions {
-	all := &scheduler.JobVersions{Current: *shownVersion(r.version()), Previous: shownVersion(r.entry().GetPrevious())}
+	stored := r.entry()
+	all := &scheduler.JobVersions{Current: *shownVersion(r.versionIn(stored))}
+	all.Previous = shownVersion(stored.GetPrevious())
+	r.addScript(&all.Current, stored.GetJobGraph())
+	r.addScript(all.Previous, stored.GetPrevious().GetJobGraph())
 	if mv := r.move; mv != nil && !r.moves[mv.trigger].Done {
-		all.Pending = shownVersion(mv.version)
+		if all.Pending = shownVersion(mv.version); all.Pending != nil {
+			all.Pending.Script = mv.script
+		}
 	}
 	if mv := r.move; mv != nil && mv.refill != nil {
 		all.Refill = mv.refill.progress(mv.core.Step())
 	}
 	return all
+}
+
+// addScript gives a version of a SQL job the digest of its script. It decodes each stored graph once.
+func (r *jobManagerRunner) addScript(v *scheduler.JobVersion, stored []byte) {
+	if v == nil || v.Program != sqljob.ProgramName || len(stored) == 0 {
+		return
+	}
+	script, known := r.scripts[*v]
+	if !known {
+		var job graph.JobGraph
+		_ = json.Unmarshal(stored, &job) // a graph that cannot be read has no digest
+		script = sqljob.Digest(&job.Program)
+		if r.scripts == nil {
+			r.scripts = map[scheduler.JobVersion]string{}
+		}
+		r.scripts[*v] = script
+	}
+	v.Script = script
 }
 
 func shownVersion(v *pb.JobVersion) *scheduler.JobVersion {

@@ -3,6 +3,7 @@
 package sqljob
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 
@@ -84,6 +85,15 @@ func Of(p *graph.Program) (s Spec, ok bool) {
 	}
 	err := json.Unmarshal(p.Files[p.Args[1]], &s)
 	return s, err == nil
+}
+
+// Digest returns the SHA-256 of a program's script as it is shown, without its secrets, or "".
+func Digest(p *graph.Program) string {
+	spec, _ := Of(p)
+	if spec.Shown == "" {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(spec.Shown)))
 }
 
 // RefillOf returns the plan of a program that was made for a refill, or nil.
