@@ -24,20 +24,31 @@ func (b *Batches) CountRows() (n int) {
 	return n
 }
 
-// ReadTogether reports whether one source reads two tables of a job, because they have the same replication slot. The
-// tables of a query share a temporary one wherever they can.
-func ReadTogether(a, b *Table, adHoc bool) bool {
-	x, y := capturedTable(a), capturedTable(b)
-	switch {
-	case x == nil || y == nil:
-		return false
-	case !adHoc:
-		same := func(key string) bool { return x.settings[key] == y.settings[key] }
-		return x.slot.name == y.slot.name && same("host") && same("port") && same("dbname")
-	default:
-		startsAtSlot := x.slot.start == "committed-offset"
-		return x.name != y.name && x.disagreement(y) == "" && (!startsAtSlot || x.slot.name == y.slot.name)
+// ReadTogether divides the tables of a job, by their indexes, into the groups that one source reads, because they have
+// the same replication slot. The tables of a query share a temporary one wherever they can.
+func ReadTogether(tables []*Table, adHoc bool) (groups [][]int) {
+	captured := make([]*cdc, len(tables))
+	bySlot := map[[4]string][]int{} // the groups that may have room for a table
+	for i, t := range tables {
+		c := capturedTable(t)
+		if c == nil {
+			groups = append(groups, []int{i})
+			continue
+		}
+		slot := [4]string{c.settings["host"], c.settings["port"], c.settings["dbname"]}
+		if !adHoc || c.slot.start == "committed-offset" {
+			slot[3] = c.slot.name
+		}
+		apart := func(other int) bool { return captured[other].name == c.name || captured[other].disagreement(c) != "" }
+		fits := func(g int) bool { return !adHoc || !slices.ContainsFunc(groups[g], apart) }
+		captured[i] = c
+		if at := slices.IndexFunc(bySlot[slot], fits); at >= 0 {
+			groups[bySlot[slot][at]] = append(groups[bySlot[slot][at]], i)
+		} else {
+			bySlot[slot], groups = append(bySlot[slot], len(groups)), append(groups, []int{i})
+		}
 	}
+	return groups
 }
 
 // capturedTable returns nil for a table without a slot.
@@ -69,7 +80,7 @@ func (c *cdc) disagreement(other *cdc) string {
 	}
 }
 
-// OpenTogether returns the source of some columns of tables for which ReadTogether holds. Its Faults say why
+// OpenTogether returns the source of some columns of a group of ReadTogether. Its Faults say why
 // they cannot be shared. It touches no data.
 func OpenTogether(tables []*Table, columns [][]int) stream.Source[Batches] {
 	var members []*cdc

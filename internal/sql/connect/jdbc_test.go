@@ -96,9 +96,10 @@ func TestWhichTablesShareASlot(t *testing.T) {
 	} {
 		a := table(idAndName, strings.Fields(cdcTable+"table-name=a slot.name=s")...)
 		b := table(idAndName, strings.Fields(cdcTable+c.second)...)
-		inJob, inQuery, refusal := ReadTogether(a, b, false), ReadTogether(a, b, true), ""
+		both := []*Table{a, b}
+		inJob, inQuery, refusal := len(ReadTogether(both, false)) == 1, len(ReadTogether(both, true)) == 1, ""
 		if inJob {
-			refusal = strings.Join(OpenTogether([]*Table{a, b}, [][]int{nil, nil}).Faults, "; ")
+			refusal = strings.Join(OpenTogether(both, [][]int{nil, nil}).Faults, "; ")
 		}
 		if inJob != c.inJob || inQuery != c.inQuery || !strings.Contains(refusal, c.refusal) ||
 			refusal != "" && c.refusal == "" {

@@ -13,18 +13,11 @@ func (p *planner) groupSources() {
 	// The earlier statements of a session have positions beyond the script, which this makes the lowest.
 	order := func(s *Source) uint32 { return uint32(s.declared - syntax.MaxScriptSize - 1) }
 	slices.SortStableFunc(p.surveyed, func(a, b *Source) int { return cmp.Compare(order(a), order(b)) })
-	var groups [][]*Source
-	for _, s := range p.surveyed {
-		apart := func(other *Source) bool { return !connect.ReadTogether(other.Table, s.Table, p.AdHoc) }
-		if i := slices.IndexFunc(groups, func(g []*Source) bool { return !slices.ContainsFunc(g, apart) }); i >= 0 {
-			groups[i] = append(groups[i], s)
-		} else {
-			groups = append(groups, []*Source{s})
-		}
-	}
-	for _, g := range groups {
-		for _, s := range g {
-			s.Group = g
+	tables := mapped(p.surveyed, func(s *Source) *connect.Table { return s.Table })
+	for _, members := range connect.ReadTogether(tables, p.AdHoc) {
+		group := mapped(members, func(i int) *Source { return p.surveyed[i] })
+		for _, s := range group {
+			s.Group = group
 		}
 	}
 }
