@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/engine/operators"
@@ -140,7 +139,9 @@ type differences struct {
 	k       *keyed
 	result  *normalizer
 	present valueState[presentRow]
-	read    bool // the second input has ended
+	due     valueState[bool] // the keys whose differences are yet to be sent
+	read    bool             // the second input has ended
+	sending bool             // the keys that are not due are right in the target
 }
 
 // presentRow is a row that the target has.
@@ -185,6 +186,7 @@ func (d *differences) register() (err error) {
 	}
 	d.result = &normalizer{d.k, newValue[string](d.k, latestRowsState)}
 	d.k.logic, d.k.snapshots, d.present = d.result, d.Snapshots, newValue[presentRow](d.k, "rows of the target")
+	d.due = newValue[bool](d.k, "differences")
 	return d.k.err
 }
 
@@ -233,6 +235,11 @@ func (d *differences) First(v any, _ int64) {
 			row, _ := d.result.state.ref()
 			*row = strings.Clone(r.payload())
 		}
+		if d.sending {
+			d.settle()
+		} else if r.Op.Retracts() && d.phase != refill.Holding {
+			d.present.Clear()
+		}
 	}
 	if d.phase != refill.Holding {
 		d.k.emitRow(r.Op, r.payload())
@@ -267,20 +274,22 @@ func (d *differences) EndInput(input int) {
 // next does what a checkpoint, or the end of the target's rows, allows.
 func (d *differences) next() {
 	switch {
+	case d.sending:
 	case d.phase == refill.Deleted:
-		d.upsert()
+		d.compare()
 	case !d.read:
 		d.phase = refill.Comparing
 	case d.DeletesFirst:
 		d.delete()
 		d.enter(refill.Deleted)
 	default:
-		d.delete()
-		d.upsert()
+		d.phase = refill.Comparing
+		d.compare()
 	}
 	d.k.emitBatch()
 }
 
+// delete lets no checkpoint in, because other subtasks take the next one for the end of all deletions.
 func (d *differences) delete() {
 	d.present.each(d.k, func(row *presentRow) {
 		if current, _ := d.result.state.Get().(*string); current == nil {
@@ -290,21 +299,59 @@ func (d *differences) delete() {
 	})
 }
 
-func (d *differences) upsert() {
-	d.k.eachKey(d.result.state.name, func() {
-		current := *d.result.state.Get().(*string)
-		if row, _ := d.present.Get().(*presentRow); row == nil {
-			d.k.emitRow(vector.Insert, current)
-		} else if !row.Exact || row.Packed != current {
-			d.k.emitRow(vector.UpdateAfter, current)
-		}
-		if d.Snapshots == nil {
-			d.result.state.Clear()
+// compare finds the keys that are due, and begins to send them.
+func (d *differences) compare() {
+	d.k.eachKey(d.present.name, func() {
+		if d.result.state.get() == nil {
+			d.due.ref()
 		}
 	})
-	d.k.eachKey(d.present.name, d.present.Clear)
+	d.k.eachKey(d.result.state.name, func() {
+		if row := d.present.get(); row != nil && row.Exact && row.Packed == *d.result.state.get() {
+			d.settle()
+		} else {
+			d.due.ref()
+		}
+	})
+	d.sending = true
+	d.send()
+}
+
+// send sends some differences. The task has its turn before the next ones, so that checkpoints divide them among
+// transactions.
+func (d *differences) send() {
+	const batches = 16
+	left := batches * d.Config.BatchRows
+	d.Enter()
+	d.k.eachKeyWhile(d.due.name, func() bool {
+		switch current, row := d.result.state.get(), d.present.get(); {
+		case current != nil && row == nil:
+			d.k.emitRow(vector.Insert, *current)
+		case current != nil:
+			d.k.emitRow(vector.UpdateAfter, *current)
+		case row != nil:
+			d.k.emitRow(vector.Delete, row.Packed)
+		}
+		d.settle()
+		left--
+		return left > 0
+	})
 	d.k.emitBatch()
+	if left == 0 {
+		d.Op.Task.Run(d.send)
+		return
+	}
+	d.sending = false
 	d.finish()
+}
+
+// settle forgets the current key, which is right in the target.
+func (d *differences) settle() {
+	d.due.Clear()
+	d.present.Clear()
+	if d.Snapshots == nil {
+		d.result.state.Clear()
+	}
 }
 
 // BeforeBarrier implements operator.Forwarder.
@@ -392,108 +439,4 @@ func (f *formerRows) emit(row string) {
 		f.k.out.Columns[i].Append(x)
 	}
 	f.k.endRow(connect.Differs)
-}
-
-// A subtask holds the rows for a new append-only table in memory, in chunks.
-const (
-	heldChunk = 256 << 10
-	mostHeld  = 1 << 30
-)
-
-// HeldRows returns the gate of an append-only sink. It keeps the rows of the history for the sink, or drops them.
-func HeldRows(rows *logical.Node, keepsHistory bool) Chained {
-	return Chained{Name: "Refill", Output: BatchType, New: func(u *Unit) operators.Operator {
-		h := &heldRows{gate: gate{Unit: u}, keepsHistory: keepsHistory, out: vector.NewBatch(rows.Types())}
-		h.advance = h.release
-		return h
-	}}
-}
-
-type heldRows struct {
-	gate
-	keepsHistory bool
-	chunks       [][]byte // of rows, each packed after the byte of its kind
-	out          *vector.Batch
-}
-
-// Open implements operator.Lifecycle.
-func (h *heldRows) Open() error {
-	if err := h.restorePhase(); err != nil || h.Op.Restored == nil {
-		return err
-	}
-	return h.Op.Restored.Find(snapshot.Raw, refill.Section, func(p *snapshot.Part, section int) error {
-		if p.Subtask%h.Op.Parallelism != h.Op.Subtask {
-			return nil
-		}
-		return p.Read(section, core.KeyGroupRange{}, func(_ int, chunk []byte) error {
-			h.chunks = append(h.chunks, slices.Clone(chunk))
-			return nil
-		})
-	})
-}
-
-// Declare implements operator.Declarer.
-func (h *heldRows) Declare(w snapshot.Writer) error {
-	h.section(w)
-	return nil
-}
-
-// Snapshot implements operator.Snapshotter.
-func (h *heldRows) Snapshot(w snapshot.Writer, b *operator.Barrier) error {
-	h.taken = b.ID
-	section := h.section(w)
-	for _, chunk := range h.chunks {
-		w.Block(section, 0, chunk)
-	}
-	return nil
-}
-
-// Record implements operators.Receiver.
-func (h *heldRows) Record(v any, _ int64) {
-	b := v.(*vector.Batch)
-	h.Enter()
-	switch {
-	case h.phase == refill.Done:
-		h.Send(b)
-	case !h.filling || h.keepsHistory:
-		for i := range b.Len {
-			h.hold(b, i)
-		}
-	}
-}
-
-func (h *heldRows) hold(b *vector.Batch, row int) {
-	if len(h.chunks) == 0 || len(h.chunks[len(h.chunks)-1]) >= heldChunk {
-		if len(h.chunks) >= mostHeld/heldChunk {
-			h.Fail(fmt.Errorf("a subtask can hold %d MiB of rows for an append-only table until the switch: raise the "+
-				"parallelism, or start the query as a new job", mostHeld>>20))
-		}
-		h.chunks = append(h.chunks, nil)
-	}
-	last := &h.chunks[len(h.chunks)-1]
-	*last = b.PackRow(append(*last, byte(b.Op(row))), row)
-}
-
-func (h *heldRows) release() {
-	for _, chunk := range h.chunks {
-		for rest := string(chunk); rest != ""; {
-			op := vector.Op(rest[0])
-			rest = vector.UnpackInto(h.out.Columns, rest[1:])
-			h.out.EndRow(op)
-			if h.out.Len >= h.Config.BatchRows && op != vector.UpdateBefore || rest == "" {
-				h.Send(h.out)
-				h.out.Reset()
-			}
-		}
-	}
-	h.chunks = nil
-	h.finish()
-}
-
-// End implements operators.Control.
-func (h *heldRows) End() {
-	if h.phase != refill.Done {
-		h.Fail(errInputEnded)
-	}
-	h.PassEnd()
 }
