@@ -316,7 +316,7 @@ func (a *app) refill(ctx context.Context, id core.JobID, job string, args []stri
 		err := a.upgrade(ctx, id, program, f, how)
 		if err != nil {
 			for _, leftover := range r.leftovers {
-				_, _ = fmt.Fprintln(a.err, "warning: a failed switch may leave", printable(leftover))
+				_, _ = fmt.Fprintln(a.err, "warning: a refill that has lost a worker during the switch leaves", printable(leftover))
 			}
 		}
 		return err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/engine/refill"
 )
 
@@ -28,6 +29,8 @@ type consumer struct {
 	*committer
 	task       *stream.RuntimeContext
 	filling    bool // the task computes the state of a refill
+	target     targetEnds
+	retentions map[string]time.Duration // of tombstones by topic, in a refill; see tombstoneRetention
 	config     *SourceConfig
 	subscribed func(topic string) bool
 	client     *kgo.Client
@@ -65,6 +68,7 @@ func newConsumer(task *stream.RuntimeContext, config *SourceConfig, skipTombston
 		filling: refill.FillingOf(task.Context()) != nil,
 		task:    task, config: config, subscribed: config.subscription(), client: client, changed: make(chan struct{}, 1),
 		metrics: task.Metrics().Group("KafkaSourceReader", ""), partitions: map[Partition]*partition{},
+		retentions: map[string]time.Duration{},
 	}
 	c.room.L = &c.mu
 	group := config.commitGroup()
@@ -105,6 +109,14 @@ func (c *consumer) open(split stream.Split) (*partition, error) {
 	}
 	p := &partition{
 		Partition: data.Partition, consumer: c, stop: data.Stop, position: start, fetched: start, wake: func() {},
+	}
+	if c.filling && c.config.role == sqlhooks.Target { // others may write to it until the switch
+		p.stop = unbounded
+	}
+	if c.filling && c.config.role != sqlhooks.Events {
+		if err := p.watchTombstones(); err != nil {
+			return nil, c.config.Cluster.explain(err)
+		}
 	}
 	if p.dormant = !c.subscribed(p.Topic); p.dormant {
 		c.task.Log().Warn("the source no longer reads this Kafka topic, and keeps its offset", "partition", p.Partition)

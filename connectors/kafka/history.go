@@ -9,9 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 )
@@ -57,10 +55,17 @@ func (c sqlTopics) MissingHistory(ctx context.Context, read map[string][][]byte)
 			return fmt.Sprintf("the records before offset %d of %v were deleted", oldest[p], p), nil
 		}
 	}
-	if c.role != sqlhooks.Events {
-		return "", nil
+	for _, topic := range slices.Sorted(maps.Keys(byTopic(partitions))) {
+		// With upserts, the refill itself goes by the retention, and here it only counts that this can be looked up.
+		retention, err := tombstoneRetention(ctx, client, topic)
+		if err != nil {
+			return "", err
+		}
+		if retention != forever && c.role == sqlhooks.Events {
+			return "topic " + topic + " is compacted", nil
+		}
 	}
-	return compaction(ctx, client, partitions)
+	return "", nil
 }
 
 // replacedTopic names a topic that was deleted after the job had read from it, or returns "".
@@ -119,29 +124,4 @@ func (c sqlTopics) KeyPartitioner(ctx context.Context) (func(key []byte) int32, 
 	return func(key []byte) int32 {
 		return partitions[partitioner.Partition(&kgo.Record{Key: key}, len(partitions))].Number
 	}, nil
-}
-
-func compaction(ctx context.Context, client *kgo.Client, partitions []Partition) (string, error) {
-	const policy = "cleanup.policy"
-	request := kmsg.NewPtrDescribeConfigsRequest()
-	for topic := range byTopic(partitions) {
-		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{policy},
-		})
-	}
-	response, err := request.RequestWith(ctx, client)
-	if err != nil {
-		return "", fmt.Errorf("look up %s: %w", policy, err)
-	}
-	for _, topic := range response.Resources {
-		if err := kerr.ErrorForCode(topic.ErrorCode); err != nil {
-			return "", fmt.Errorf("look up %s of topic %s: %w", policy, topic.ResourceName, err)
-		}
-		if slices.ContainsFunc(topic.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-			return c.Name == policy && c.Value != nil && strings.Contains(*c.Value, "compact")
-		}) {
-			return "topic " + topic.ResourceName + " is compacted", nil
-		}
-	}
-	return "", nil
 }

@@ -159,6 +159,9 @@ func (c *consumer) noteEnds(ends map[Partition]int64) {
 		} else if p.lostAt.IsZero() {
 			p.lostAt = time.Now()
 		}
+		if reachable && p.tombstones != nil {
+			p.tombstones.noteEnd(time.Now(), p.fetched.Offset, end)
+		}
 		p.reachable = reachable
 		if reachable && p.end.Swap(end) != end || changed {
 			p.wake()

@@ -47,16 +47,17 @@ type partition struct {
 	following *following // nil unless it is read for a refill
 
 	// Guarded by consumer.mu:
-	queue     []chunk
-	fetched   position  // after the queue
-	assigned  bool      // the client fetches it
-	dormant   bool      // the topic is deleted or no longer subscribed
-	paused    bool      // by watermark alignment
-	suspended bool      // in the client, because it is paused and its queue is full
-	reachable bool      // end is recent
-	lostAt    time.Time // since when it is not; zero if it is, or has not been asked for yet
-	stable    bool      // it has once been fetched up to an open transaction, or to its end
-	wake      func()
+	queue      []chunk
+	fetched    position        // after the queue
+	assigned   bool            // the client fetches it
+	dormant    bool            // the topic is deleted or no longer subscribed
+	paused     bool            // by watermark alignment
+	suspended  bool            // in the client, because it is paused and its queue is full
+	reachable  bool            // end is recent
+	lostAt     time.Time       // since when it is not; zero if it is, or has not been asked for yet
+	stable     bool            // it has once been fetched up to an open transaction, or to its end
+	tombstones *tombstoneWatch // nil unless a refill needs those that compaction removes
+	wake       func()
 
 	// Owned by the monitor:
 	sampled        int64 // fetched.Offset at the previous sample
@@ -156,6 +157,10 @@ func (p *partition) take() (chunk, stream.Status) {
 
 // push appends to the queue. The lock is held.
 func (p *partition) push(c chunk) {
+	if p.tombstones != nil && p.tombstones.mayMiss(time.Now(), p.fetched.Offset, c) {
+		p.consumer.fail(p.tombstones.failure(p.Partition))
+		return
+	}
 	p.queue, p.fetched = append(p.queue, c), c.after
 	p.regulate()
 	p.wake()

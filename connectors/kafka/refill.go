@@ -1,21 +1,34 @@
 package kafka
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 
+	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/engine/refill"
 )
 
 // following is the place of the refilled job in a partition that the job of a refill reads.
 type following struct {
 	position
-	exact bool // the partition is not read beyond it
-	held  bool // there
+	exact  bool // the partition is not read beyond it
+	held   bool // there
+	lookup int  // of a target: the one that has found the position
+}
+
+// targetEnds is what a subtask has last found out about the target of a refill.
+type targetEnds struct {
+	ends    map[Partition]int64
+	lookups int
 }
 
 // Follow implements refill.Follower.
 func (p *partition) Follow(positions [][]byte) error {
-	f := &following{position: positionAt(logStart, ""), exact: refill.FillingOf(p.consumer.task.Context()).Exact}
+	if p.consumer.config.role == sqlhooks.Target {
+		return p.followEnd()
+	}
+	f := &following{position: positionAt(logStart, ""), exact: refill.FillingOf(p.consumer.task.Context()).Exact()}
 	if len(positions) > 0 {
 		if err := json.Unmarshal(positions[0], &f.position); err != nil {
 			return err
@@ -28,6 +41,31 @@ func (p *partition) Follow(positions [][]byte) error {
 		}
 	}
 	p.following = f
+	return nil
+}
+
+// followEnd follows all that was committed to the target of a refill. One lookup serves the subtask's partitions in
+// turn.
+func (p *partition) followEnd() error {
+	c, t := p.consumer, &p.consumer.target
+	if t.ends == nil || p.following != nil && p.following.lookup == t.lookups {
+		var ends map[Partition]int64
+		err := persist(c.task.Context(), func(ctx context.Context) error {
+			partitions, err := c.config.listPartitions(ctx, c.client)
+			if err == nil {
+				ends, err = listOffsets(ctx, c.client, partitions, logEnd, readCommitted)
+			}
+			return err
+		})
+		if err != nil {
+			return c.config.Cluster.explain(err)
+		}
+		if t.ends != nil && len(ends) != len(t.ends) {
+			return fmt.Errorf("topic %s has got more partitions, so its keys would move: write to a new topic", p.Topic)
+		}
+		t.ends, t.lookups = ends, t.lookups+1
+	}
+	p.following = &following{position: positionAt(t.ends[p.Partition], ""), lookup: t.lookups}
 	return nil
 }
 

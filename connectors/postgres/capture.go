@@ -28,6 +28,7 @@ type capture struct {
 
 	slot, publication string    // the names in use; without a publication the plug-in is textPlugin
 	session           *pgx.Conn // that owns the temporary slot; nil if the slot is permanent
+	lacksSlot         bool      // in a filling job: the job's slot did not exist at the start
 
 	server identity
 	tables []*table // in the order of at.Tables
@@ -46,7 +47,15 @@ func (c *capture) confirm(lsn pglogrepl.LSN) {
 
 func (c *capture) run(ctx context.Context, out *output) error {
 	c.out = out
-	defer func() { closeConn(ctx, c.session) }()
+	defer func() {
+		closeConn(ctx, c.session)
+		if !c.lacksSlot || c.confirmed.Load() == 0 { // no version can have started from its state
+			return
+		}
+		if err := c.dropAbandoned(ctx); err != nil {
+			c.log.Warn("a refill may have left a replication slot behind", "slot", c.config.slot, "error", err)
+		}
+	}()
 	created, err := c.prepare(ctx)
 	if err != nil {
 		return err

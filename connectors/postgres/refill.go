@@ -2,11 +2,16 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
+
+	"github.com/flink-go/flink-go/internal/engine/refill"
+	"github.com/flink-go/flink-go/internal/sys/retry"
 )
 
 // prepareFilling is prepare in the job that fills the state of a refill. It reads a new snapshot and the changes after
@@ -31,6 +36,7 @@ func (c *capture) prepareFilling(ctx context.Context, conn *pgx.Conn) (err error
 	if err != nil {
 		return err
 	}
+	c.lacksSlot = own == 0
 	// The changes of a table that the publication lacks now could never be read from the job's slot.
 	if err := c.ensurePublication(ctx, conn, own != 0, slices.Clone(c.tables)); err != nil {
 		return err
@@ -63,6 +69,43 @@ func (c *capture) copyOriginal(ctx context.Context, conn *pgx.Conn) error {
 		return fmt.Errorf("create slot %s as a copy of the refill's: %w", c.slot, err)
 	}
 	return nil
+}
+
+// dropTimeout bounds dropAbandoned, which waits for the server to notice that the slot's reader has gone.
+const dropTimeout = 10 * time.Second
+
+// dropAbandoned ends a filling job. It drops the copy of its slot, if the new version has made one and then failed its
+// trial. That version cannot do so itself, because it does not know whether its checkpoint has counted.
+func (c *capture) dropAbandoned(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), dropTimeout)
+	defer cancel()
+	conn, err := c.config.connect(ctx, c.attempt.String())
+	if err != nil {
+		return err
+	}
+	defer closeConn(ctx, conn)
+	for {
+		var active bool
+		err := conn.QueryRow(ctx, "SELECT active FROM pg_replication_slots WHERE slot_name = $1 AND "+
+			"confirmed_flush_lsn <= $2::pg_lsn", c.config.slot, c.at.LSN.String()).Scan(&active)
+		if errors.Is(err, pgx.ErrNoRows) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if abandoned, err := refill.FillingOf(ctx).Abandoned(ctx); err != nil || !abandoned {
+			return err
+		}
+		if !active {
+			c.log.Info("dropping the replication slot of a refill that has failed", "slot", c.config.slot)
+			_, err = conn.Exec(ctx, "SELECT pg_drop_replication_slot($1)", c.config.slot)
+			return err
+		}
+		if err := retry.Sleep(ctx, 100*time.Millisecond); err != nil {
+			return err
+		}
+	}
 }
 
 // Follow implements refill.Follower.

@@ -8,6 +8,7 @@
 //	jobstart        decides from which state a JobMaster starts its job
 //	rescale         chooses the graph of a job whose parallelism changes
 //	move            the state machine of an upgrade, a rollback or a rescale
+//	joined          makes one checkpoint of those of a job and its refill
 //	keygroups       gives restored operators their max parallelism
 //	captures        detects operators that two processes created in a different order
 //	jobbinary       starts job binaries in their roles

@@ -116,7 +116,7 @@ func (d *Dispatcher) workOf(r *jobManagerRunner, mv *jobMove, step move.Step) st
 		case move.Filling:
 			err = d.fill(ctx, mv.refill)
 		case move.Joining:
-			err = d.join(ctx, &mv.moveTarget, from, request.GetTriggerId())
+			err = d.join(ctx, mv.refill, from, request.GetTriggerId())
 		case move.Reconciling:
 			err = d.awaitReconciled(ctx, master)
 		case move.Reserving:
@@ -259,7 +259,7 @@ func (d *Dispatcher) verify(ctx context.Context, master JobMaster, t *moveTarget
 		return err
 	}
 	if t.refill != nil {
-		return checkpoint.CanRefill(meta.CheckpointMetadata, t.refill.plan)
+		return t.refill.plan.Verify(meta.CheckpointMetadata)
 	}
 	if halts { // the checkpoint taken at the halt will be aligned
 		checkpoint.DropInFlight(meta.CheckpointMetadata)

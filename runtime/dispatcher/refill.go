@@ -11,6 +11,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/control/joined"
 	"github.com/flink-go/flink-go/internal/control/move"
 	"github.com/flink-go/flink-go/internal/engine/refill"
 	"github.com/flink-go/flink-go/internal/sys/retry"
@@ -29,7 +30,7 @@ const (
 
 // jobRefill manages the temporary filling job that rebuilds state for an upgrade. Any goroutine may use it.
 type jobRefill struct {
-	plan    *refill.Plan
+	plan    joined.Refill
 	filling *graph.JobGraph
 	joined  atomic.Pointer[string] // directory of the merged checkpoint, set before it is written
 	seen    atomic.Pointer[scheduler.RefillProgress]
@@ -44,7 +45,7 @@ func newRefill(job, next *graph.JobGraph, plan *refill.Plan) (*jobRefill, error)
 	g := *next
 	g.ID, g.RefillOf, g.Name = core.NewJobID(), job.ID, "Refill of "+job.Name
 	g.Restore, g.ClientTimeout = graph.Restore{}, 0
-	f := &jobRefill{plan: plan, filling: &g}
+	f := &jobRefill{plan: joined.Refill{Plan: plan, Old: job, Next: next}, filling: &g}
 	f.observe(&scheduler.ArchivedJob{})
 	return f, nil
 }
@@ -128,8 +129,7 @@ func (d *Dispatcher) inspectFilling(ctx context.Context, f *jobRefill) (*schedul
 }
 
 // join checkpoints the filling job and merges that with the halted job's checkpoint, for the new graph to restore.
-func (d *Dispatcher) join(ctx context.Context, t *moveTarget, from move.Checkpoint, trigger string) error {
-	f := t.refill
+func (d *Dispatcher) join(ctx context.Context, f *jobRefill, from move.Checkpoint, trigger string) error {
 	filled, err := d.checkpointFilling(ctx, f, trigger)
 	if err != nil {
 		return err
@@ -139,7 +139,7 @@ func (d *Dispatcher) join(ctx context.Context, t *moveTarget, from move.Checkpoi
 		return err
 	}
 	if f.plan.Exact() {
-		where, err := checkpoint.Apart(ctx, halted, filled, f.plan)
+		where, err := f.plan.Apart(ctx, halted, filled)
 		if err != nil {
 			return err
 		}
@@ -153,7 +153,7 @@ func (d *Dispatcher) join(ctx context.Context, t *moveTarget, from move.Checkpoi
 	if err != nil {
 		return err
 	}
-	return checkpoint.Write(ctx, folder, checkpoint.Join(halted, filled, t.to, f.plan))
+	return checkpoint.Write(ctx, folder, f.plan.Join(halted, filled))
 }
 
 func (d *Dispatcher) checkpointFilling(ctx context.Context, f *jobRefill, id string) (*checkpoint.Metadata, error) {

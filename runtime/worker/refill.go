@@ -13,7 +13,6 @@ import (
 	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/engine/refill"
-	"github.com/flink-go/flink-go/internal/engine/sources"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
@@ -30,29 +29,20 @@ func (c *checkpointing) filling(in *pb.CheckpointContext) *refill.Filling {
 	if c.job.RefillOf == (core.JobID{}) {
 		return nil
 	}
-	plan := sqljob.RefillOf(&c.job.Program)
-	if plan == nil { // each source asks for its positions first, and so fails the job
-		return &refill.Filling{Positions: func(context.Context, string) (map[string][][]byte, error) {
-			return nil, errors.New("the job's script has no plan for a refill")
-		}}
-	}
 	folder := checkpoint.Below(in.GetDirectory(), "../"+c.job.RefillOf.String())
-	positions := func(ctx context.Context, uid string) (at map[string][][]byte, err error) {
-		if !slices.Contains(plan.Followed, uid) {
-			return nil, nil
-		}
+	read := func(ctx context.Context, uid string, f func(*snapshot.Restored) error) (err error) {
 		for range followTries {
 			var state *snapshot.Restored
 			if state, err = c.latestState(ctx, folder, uid, in.GetRoots()); err == nil {
-				at, err = sources.Positions(state)
+				err = f(state)
 			}
 			if err == nil || retry.Sleep(ctx, followPause) != nil {
 				break
 			}
 		}
-		return at, err
+		return err
 	}
-	return &refill.Filling{Exact: plan.Exact(), Positions: positions}
+	return &refill.Filling{Plan: sqljob.RefillOf(&c.job.Program), Read: read}
 }
 
 // latestState returns the state of an operator in the latest complete checkpoint of a job's folder.

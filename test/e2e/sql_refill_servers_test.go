@@ -188,6 +188,7 @@ func (s *shop) awaitNothingLeft(filling string) {
 func TestRefillWithKafkaAndPostgreSQL(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
+	s.waitsForIdleAndOpenPartitions()
 	const (
 		written    = "SELECT k, total::int FROM totals"
 		byCustomer = "SELECT customer, SUM(amount) FROM orders GROUP BY customer"
@@ -274,4 +275,7 @@ func TestRefillWithKafkaAndPostgreSQL(t *testing.T) {
 		}
 		return rows
 	})
+
+	s.dropsTheSlotOfAFailedTrial(job)
+	s.refusesForeignRecords(job)
 }

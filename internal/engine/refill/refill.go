@@ -8,6 +8,8 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"github.com/flink-go/flink-go/graph/snapshot"
 )
 
 // Plan is what a client has decided by comparing the running script with the new one. It is shipped with the latter.
@@ -18,7 +20,11 @@ type Plan struct {
 	Carried []string `json:",omitempty"`
 	// Followed are the UIDs of the sources that read the same input as before.
 	Followed []string `json:",omitempty"`
-	// Timed says that the watermark of such a source decides in both versions when rows are written.
+	// KeptSources are the UIDs of the sources, and KeptTargets the qualified names of the tables, of the statements that
+	// the edit does not affect. Those continue with their state, and have no entry above.
+	KeptSources []string `json:",omitempty"`
+	KeptTargets []string `json:",omitempty"`
+	// Timed says that the watermark of a followed source decides in both versions when rows are written.
 	Timed bool `json:",omitempty"`
 }
 
@@ -89,10 +95,25 @@ const CaughtUp = "refill: sources that have caught up"
 
 // Filling is what the operators of a filling job know of the job that it refills.
 type Filling struct {
-	// Exact says that a followed source must not read further than the job has.
-	Exact bool
-	// Positions returns those of a source in the job's latest checkpoint, by split, or nil if it is not followed.
-	Positions func(ctx context.Context, uid string) (map[string][][]byte, error)
+	*Plan
+	// Read calls f with the state of an operator in the job's latest checkpoint, or with nil if that has none. If a newer
+	// checkpoint replaces it meanwhile, f is called again.
+	Read func(ctx context.Context, uid string, f func(*snapshot.Restored) error) error
+}
+
+// Abandoned reports whether the job is known to have no checkpoint of the new version.
+func (f *Filling) Abandoned(ctx context.Context) (abandoned bool, err error) {
+	for sink, t := range f.Targets {
+		if t.Kind == Ignored { // it has no gate, which only the new version has
+			continue
+		}
+		err = f.Read(ctx, f.UID(t.Kind, sink), func(gate *snapshot.Restored) error {
+			abandoned = gate == nil
+			return nil
+		})
+		break
+	}
+	return abandoned, err
 }
 
 type fillingKey struct{}
@@ -111,7 +132,7 @@ func FillingOf(ctx context.Context) *Filling {
 // Follower is a reader that can compare its position with one of the refilled job.
 type Follower interface {
 	// Follow takes the job's position in the reader's split, or without splits those of all its readers. There is none
-	// if the job has not begun the split.
+	// if the job has not begun the split. The reader of a target gets none, and follows the target's present end.
 	Follow(positions [][]byte) error
 	// HasFollowed reports whether the reader has come at least as far.
 	HasFollowed() bool

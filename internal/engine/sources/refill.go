@@ -3,6 +3,7 @@ package sources
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -63,6 +64,9 @@ func DiscoveryState(r *snapshot.Restored) ([]byte, error) {
 // filling is what a source subtask of a filling job does besides reading.
 type filling struct {
 	*refill.Filling
+	exact     bool                // the readers must not pass the refilled job
+	kept      bool                // the source reads nothing, because its statements keep their state
+	target    bool                // it reads a target, which it checks until the switch if its readers can follow
 	positions map[string][][]byte // of the refilled job; nil if the source is not followed
 	quiet     map[*split]bool     // open splits that had nothing more at some time
 	dryAt     time.Time           // when all of them first had
@@ -76,8 +80,15 @@ func (n *Source) beginFilling() error {
 	if f == nil {
 		return nil
 	}
-	n.filling = &filling{Filling: f, quiet: map[*split]bool{}}
-	if err := n.lookAtJob(); err != nil || n.filling.positions == nil {
+	if f.Plan == nil {
+		return errors.New("the job's script has no plan for a refill")
+	}
+	uid := n.cfg.Op.UID
+	n.filling = &filling{
+		Filling: f, quiet: map[*split]bool{}, exact: f.Exact() && slices.Contains(f.Followed, uid),
+		kept: slices.Contains(f.KeptSources, uid), target: refill.KindOf(uid) == refill.Present,
+	}
+	if err := n.lookAtJob(); err != nil {
 		return err
 	}
 	var again func()
@@ -87,7 +98,7 @@ func (n *Source) beginFilling() error {
 			again()
 		})
 	}
-	if f.Exact { // otherwise nothing holds the readers back
+	if n.filling.exact { // otherwise nothing holds the readers back
 		again()
 	}
 	return nil
@@ -95,7 +106,14 @@ func (n *Source) beginFilling() error {
 
 // lookAtJob tells the readers where the refilled job is.
 func (n *Source) lookAtJob() (err error) {
-	n.filling.positions, err = n.filling.Positions(n.cfg.Op.Task.Context(), n.cfg.Op.UID)
+	if f := n.filling; f.target {
+		f.positions = map[string][][]byte{}
+	} else if slices.Contains(f.Followed, n.cfg.Op.UID) {
+		err = f.Read(n.cfg.Op.Task.Context(), n.cfg.Op.UID, func(state *snapshot.Restored) (err error) {
+			f.positions, err = Positions(state)
+			return err
+		})
+	}
 	if err != nil {
 		return n.cfg.Failed("read the position of the refilled job", err)
 	}
@@ -128,14 +146,15 @@ func (n *Source) noteCatchUp(ended bool) {
 	if f == nil || f.caughtUp {
 		return
 	}
-	f.caughtUp = !n.cfg.Bounded && !n.gate.closed && len(n.pending) == 0 && !n.expectsSplits()
+	ends := n.cfg.Bounded && (!f.target || len(n.open) == 0 || n.followerOf(n.open[0]) == nil)
+	f.caughtUp = !ends && !n.gate.closed && len(n.pending) == 0 && !n.expectsSplits()
 	for _, s := range n.open {
 		f.quiet[s] = f.quiet[s] || s.status == Idle || s.status > 0
 		if d, ok := s.reader.(refill.Drainer); ok && !f.quiet[s] && s.status == Waiting {
 			f.quiet[s] = d.Drained()
 		}
 		switch follower := n.followerOf(s); {
-		case follower != nil && f.Exact: // it may be held back, and so never run dry
+		case follower != nil && f.exact: // it may be held back, and so never run dry
 			f.quiet[s] = f.quiet[s] || follower.HasFollowed()
 		case follower != nil && !follower.HasFollowed():
 			f.quiet[s] = false

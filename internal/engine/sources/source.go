@@ -85,6 +85,10 @@ func (n *Source) Open() error {
 	n.findClocks()
 	n.cfg.enter()
 	err := n.beginFilling()
+	if err == nil && n.filling != nil && n.filling.kept {
+		n.assignment.noMore = true
+		return function.Open(n.cfg.ctx, nil)
+	}
 	if err == nil {
 		err = n.openSubtask()
 	}

@@ -225,14 +225,14 @@ func KeySpelling(t *Table) string {
 const Differs = vector.UpdateAfter
 
 // OpenPresent returns a bounded source of the rows that the table of a keyed sink has. A later row of a key replaces an
-// earlier one.
-func OpenPresent(t *Table) (stream.Source[vector.Batch], error) {
+// earlier one. sink is the UID of that sink.
+func OpenPresent(t *Table, sink string) (stream.Source[vector.Batch], error) {
 	c, _, err := open(t)
 	switch c := c.(type) {
 	case *jdbc:
 		return c.present()
 	case *topic:
-		return c.present()
+		return c.present(sink)
 	default:
 		if err == nil {
 			err = fmt.Errorf("the connector %s cannot be read back, so its differences are unknown", t.Options["connector"])
@@ -314,7 +314,7 @@ func (d *presentRows) keepsAll(t *types.Type, x vector.Value, text string, oid u
 	return err == nil && trimmed(written) == trimmed(text)
 }
 
-func (t *topic) present() (stream.Source[vector.Batch], error) {
+func (t *topic) present(sink string) (stream.Source[vector.Batch], error) {
 	if len(t.read.Topics) != 1 {
 		return stream.Source[vector.Batch]{}, errors.New("it writes to several topics")
 	}
@@ -322,19 +322,20 @@ func (t *topic) present() (stream.Source[vector.Batch], error) {
 	sqlhooks.Kafka(&config).ReadAs(sqlhooks.Target)
 	return kafka.ReadBatches(config, kafka.BatchFormat[vector.Batch]{
 		MaxRows:    t.BatchRows,
-		NewDecoder: func() kafka.BatchDecoder[vector.Batch] { return t.newPresentMessages() },
+		NewDecoder: func() kafka.BatchDecoder[vector.Batch] { return t.newPresentMessages(sink) },
 	}), nil
 }
 
-func (t *topic) newPresentMessages() *presentMessages {
+func (t *topic) newPresentMessages(sink string) *presentMessages {
 	return &presentMessages{
-		messageDecoder: t.newDecoder(t.all()), encoder: t.value.NewEncoder(t.fields(t.all(), t.onlyInKey)),
+		messageDecoder: t.newDecoder(t.all()), sink: sink, encoder: t.value.NewEncoder(t.fields(t.all(), t.onlyInKey)),
 	}
 }
 
 // presentMessages decodes the records of a Kafka topic that a refill compares.
 type presentMessages struct {
 	*messageDecoder
+	sink    string
 	encoder codec.Encoder
 	written []byte
 	keys    *ownKeys // only before the switch, where a failure leaves the old version running
@@ -343,7 +344,7 @@ type presentMessages struct {
 func (d *presentMessages) UseContext(ctx context.Context) {
 	useContext(ctx, d.key, d.value, d.encoder)
 	if refill.FillingOf(ctx) != nil {
-		d.keys = d.table.newOwnKeys(ctx)
+		d.keys = d.table.newOwnKeys(ctx, d.sink)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flink-go/flink-go/connectors/kafka"
 	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
+	"github.com/flink-go/flink-go/internal/engine/refill"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -65,26 +66,23 @@ func keepsKey(t types.Type, c sqlhooks.KeyColumn, inUTC bool) bool {
 
 // ownKeys finds the records of a topic that the sink could neither replace nor delete.
 type ownKeys struct {
-	spellings   []codec.Encoder
-	partitioner func() (func(key []byte) int32, error)
+	prepare     func() error // sets the next two, at the first record
+	encoder     codec.Encoder
 	partitionOf func(key []byte) int32
 	written     []byte
 }
 
-// newOwnKeys accepts both spellings unless the table names one, because only the sink's state has the choice.
-func (t *topic) newOwnKeys(ctx context.Context) *ownKeys {
-	k := &ownKeys{partitioner: func() (func([]byte) int32, error) {
-		return sqlhooks.Kafka(&t.read).KeyPartitioner(ctx)
-	}}
-	fields := t.keyFields(t.all())
-	if t.key.asFlink != nil && t.spelling != legacySpelling {
-		k.spellings = append(k.spellings, t.key.asFlink.NewEncoder(fields))
-	}
-	if t.key.asFlink == nil || t.spelling != flinkSpelling {
-		k.spellings = append(k.spellings, t.key.NewEncoder(fields))
-	}
-	for _, encoder := range k.spellings {
-		useContext(ctx, encoder)
+func (t *topic) newOwnKeys(ctx context.Context, sink string) *ownKeys {
+	k := new(ownKeys)
+	k.prepare = func() error {
+		spelling, err := t.spellingAfter(ctx, refill.FillingOf(ctx), sink)
+		if err != nil {
+			return fmt.Errorf("read how the job spells its keys: %w", err)
+		}
+		k.encoder = t.newKeyEncoder(spelling)
+		useContext(ctx, k.encoder)
+		k.partitionOf, err = sqlhooks.Kafka(&t.read).KeyPartitioner(ctx)
+		return err
 	}
 	return k
 }
@@ -95,21 +93,16 @@ func (k *ownKeys) check(m *kafka.RawMessage, b *vector.Batch) (err error) {
 	if m.NoKey {
 		return errors.New("it has no key" + remedy)
 	}
-	for _, encoder := range k.spellings {
-		if k.written, err = encoder.Append(k.written[:0], b, b.Len-1); err != nil {
+	if k.partitionOf == nil {
+		if err := k.prepare(); err != nil {
 			return err
 		}
-		if bytes.Equal(k.written, m.Key) {
-			break
-		}
+	}
+	if k.written, err = k.encoder.Append(k.written[:0], b, b.Len-1); err != nil {
+		return err
 	}
 	if !bytes.Equal(k.written, m.Key) {
 		return fmt.Errorf("the sink writes its key %.100q as %.100q"+remedy, m.Key, k.written)
-	}
-	if k.partitionOf == nil {
-		if k.partitionOf, err = k.partitioner(); err != nil {
-			return err
-		}
 	}
 	if own := k.partitionOf(m.Key); own != m.Partition {
 		return fmt.Errorf("the sink writes its key %.100q to partition %d"+remedy, m.Key, own)

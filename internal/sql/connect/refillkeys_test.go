@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,9 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/flink-go/flink-go/connectors/kafka"
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/engine/refill"
+	"github.com/flink-go/flink-go/internal/format/sqlstate"
 	"github.com/flink-go/flink-go/internal/sql/types"
+	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
 func TestKeysThatPostgreSQLKeeps(t *testing.T) {
@@ -58,8 +63,8 @@ func TestARefillRefusesRecordsThatTheSinkCannotReplace(t *testing.T) {
 	if err := client.ProduceSync(t.Context(), written).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	d := opened.(*topic).newPresentMessages()
-	d.UseContext(refill.WithFilling(t.Context(), &refill.Filling{}))
+	d := opened.(*topic).newPresentMessages("sink")
+	d.UseContext(refill.WithFilling(t.Context(), &refill.Filling{Plan: &refill.Plan{}}))
 	for _, c := range []struct {
 		key, value string
 		moved      int32
@@ -76,6 +81,55 @@ func TestARefillRefusesRecordsThatTheSinkCannotReplace(t *testing.T) {
 		m.Partition = written.Partition + c.moved
 		if _, err := d.Add(m); !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
+func TestARefillRefusesKeysInAnotherSpellingThanTheSinks(t *testing.T) {
+	base, _ := fakeTopics(t, "t")
+	target := table([]Column{column("id", types.String())}, "connector=upsert-kafka", "topic=t",
+		"key.format=json", "value.format=json", strings.Fields(base)[2])
+	target.PrimaryKey = []string{"id"}
+	opened, _, err := open(target)
+	if err != nil {
+		t.Fatal(err)
+	}
+	row := opened.(*topic).newBatch([]int{0})
+	row.Columns[0].Append(vector.Value{Str: "😀"})
+	row.EndRow(vector.Insert)
+	for _, c := range []struct {
+		carried      []string
+		stored, want string
+	}{
+		{nil, "", flinkSpelling},
+		{[]string{"sink"}, "", legacySpelling},
+		{[]string{"sink"}, legacySpelling, legacySpelling},
+		{[]string{"sink"}, flinkSpelling, flinkSpelling},
+	} {
+		state := new(snapshot.Memory)
+		if c.stored != "" {
+			section := state.Section(snapshot.Section{Kind: snapshot.Union, Name: "state:" + sqlstate.KeySpelling})
+			state.Block(section, 0, append([]byte{byte(len(c.stored))}, c.stored...))
+		}
+		if err := state.Finish(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		d := opened.(*topic).newPresentMessages("sink")
+		d.UseContext(refill.WithFilling(t.Context(), &refill.Filling{
+			Plan: &refill.Plan{Carried: c.carried},
+			Read: func(_ context.Context, _ string, f func(*snapshot.Restored) error) error {
+				return f(snapshot.Restore(1, core.OperatorID{}, []*snapshot.Memory{state}))
+			},
+		}))
+		for _, spelling := range []string{flinkSpelling, legacySpelling} {
+			m := &kafka.RawMessage{Tombstone: true}
+			if m.Key, err = opened.(*topic).newKeyEncoder(spelling).Append(nil, row, 0); err != nil {
+				t.Fatal(err)
+			}
+			_, err = d.Add(m)
+			if refused := strings.Contains(fmt.Sprint(err), `" as "`); refused != (spelling != c.want) {
+				t.Errorf("%+v: the key %s gives %v", c, m.Key, err)
+			}
 		}
 	}
 }

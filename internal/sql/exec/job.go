@@ -86,7 +86,7 @@ func (j *Job) Write(env *stream.Env, s Settings, outputs []physical.Output) {
 		}
 	}
 	if s.Refill != nil {
-		outputs, b.requests = gatesServe(outputs)
+		outputs, b.requests = gatesServe(s.Refill, outputs)
 	}
 	sinks, err := physical.Plan(b.planning, &j.uids, outputs)
 	if err != nil {

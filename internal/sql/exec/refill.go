@@ -36,10 +36,10 @@ func OutlineOf(s Settings, outputs []physical.Output) (Outline, error) {
 
 // gatesServe returns outputs whose materializers get no requests for snapshots, because the gates of a refill take
 // their place in the tasks of the sinks. It also returns those requests.
-func gatesServe(outputs []physical.Output) ([]physical.Output, map[*connect.Sink]*connect.Snapshots) {
+func gatesServe(r *refill.Plan, outputs []physical.Output) ([]physical.Output, map[*connect.Sink]*connect.Snapshots) {
 	outputs, requests := slices.Clone(outputs), map[*connect.Sink]*connect.Snapshots{}
 	for i, o := range outputs {
-		if sink := *o.Sink; sink.Snapshots != nil {
+		if sink := *o.Sink; sink.Snapshots != nil && !slices.Contains(r.KeptTargets, o.Table.QualifiedName()) {
 			outputs[i].Sink, requests[&sink], sink.Snapshots = &sink, o.Sink.Snapshots, connect.NewSnapshots()
 		}
 	}
@@ -100,10 +100,13 @@ func (b *builder) present(op physical.Sink, target refill.Target) physical.Strea
 		rows.Made().SetUID(uid)
 		return physical.Streams{rows}
 	}
-	source, err := connect.OpenPresent(op.Table)
+	source, err := connect.OpenPresent(op.Table, op.UID)
 	if err != nil {
 		b.plan().Fault("table %s: %v", op.Table.QualifiedName(), err)
 		return b.Values(nil, physical.Values{UID: uid})
+	}
+	if b.settings.Connectors != nil {
+		source = b.settings.Connectors.Source(uid, &logical.Source{Table: op.Table}, logical.Range(0, len(op.Table.Columns)))
 	}
 	return physical.Streams{(*plan.Stream)(stream.From(b.env, source).Name(name).UID(uid))}
 }

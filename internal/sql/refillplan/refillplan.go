@@ -48,6 +48,7 @@ func New(id string, old, next exec.Outline) (*Refill, error) {
 		return nil, errors.New("a refill is for streaming jobs: run a batch job again")
 	}
 	r := &Refill{Plan: refill.Plan{ID: id, Targets: map[string]refill.Target{}}}
+	old, next = r.keepUnaffected(old, next)
 	var faults []error
 	refuse := func(t *connect.Table, err error) {
 		if err != nil {
@@ -292,7 +293,7 @@ func keyedTarget(sink physical.Sink, before *physical.Sink, old, next exec.Outli
 		return t, errors.New("its primary key has other columns, types or options, so the rows under the old keys " +
 			"could not be deleted: write to a new topic")
 	case sink.Sink.Snapshots == nil:
-		_, err = connect.OpenPresent(sink.Table)
+		_, err = connect.OpenPresent(sink.Table, sink.UID)
 		return refill.Target{Kind: refill.Table}, err
 	case next.Constraints.FitLengths || next.Constraints.DropNulls:
 		return t, errors.New("with TRIM_PAD or DROP in table.exec.sink.*, the job does not know the rows of its topic")

@@ -123,3 +123,37 @@ func TestRowsThatWaitForAModel(t *testing.T) {
 		}
 	}
 }
+
+func TestUnaffectedStatementsKeepTheirState(t *testing.T) {
+	const (
+		sums, maxima = "j SELECT a, SUM(b) FROM k GROUP BY a", "j SELECT a, MAX(b) FROM k GROUP BY a"
+		and          = "; INSERT INTO "
+		copied       = and + "t SELECT * FROM c"
+		windows      = and + "f SELECT a, SUM(a) FROM w GROUP BY a, TUMBLE(ts, INTERVAL '1' DAY)"
+		bridge       = and + "u SELECT k.a, c.b FROM k JOIN c ON k.a = c.a"
+	)
+	for _, c := range []struct{ old, definitions, next, want string }{
+		{sums + copied, "", maxima + copied, "[source c] [t] 1"},
+		{sums + and + "f SELECT * FROM g", "", maxima + and + "f SELECT * FROM g", "[source g] [f] 1"},
+		{sums + windows, "", maxima + windows, "[source w] [f] 1"},
+		{sums, "", sums + copied, "[source k] [j] 1"},
+
+		{sums + copied, "", sums + copied, "[] [] 2"},
+		{sums + copied, "", sums, "[] [] 1"},
+		{sums + copied, "", maxima + copied + " WHERE b > 0", "[] [] 2"},
+		{sums + copied + bridge, "", maxima + copied + bridge, "[] [] 3"},
+		{sums + copied + bridge, "", maxima + copied, "[] [] 2"},
+		{sums + copied, "SET 'table.local-time-zone' = 'GMT+03:00';", maxima + copied, "[] [] 2"},
+		{sums + copied, "SET 'table.exec.state.ttl' = '1 h';", maxima + copied, "[] [] 2"},
+		{sums + copied, "ALTER TABLE c SET ('slot.name' = 'other');", maxima + copied, "[] [] 2"},
+		{sums + copied, "ALTER TABLE t SET ('topic' = 'other');", maxima + copied, "[] [] 2"},
+	} {
+		r, err := refillplan.New("id", outline(t, "", c.old), outline(t, c.definitions, c.next))
+		if err != nil {
+			t.Fatalf("%+v: %v", c, err)
+		}
+		if got := fmt.Sprint(r.Plan.KeptSources, r.Plan.KeptTargets, len(r.Plan.Targets)); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
