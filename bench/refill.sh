@@ -37,7 +37,7 @@ script() {
   cat >"$1.sql" <<END
 SET 'pipeline.name' = '$2'; SET 'parallelism.default' = '2'; SET 'execution.checkpointing.interval' = '10 s';
 CREATE TABLE orders (customer INT, amount INT) WITH ('connector' = 'filesystem', 'path' = '$work/orders',
-  'format' = 'csv', 'source.monitor-interval' = '50 ms');
+  'format' = 'csv', 'source.monitor-interval' = '100 ms');
 CREATE TABLE customers (id INT, region INT, city INT) WITH ('connector' = 'filesystem', 'path' = '$work/customers',
   'format' = 'csv', 'source.monitor-interval' = '1 s');
 CREATE TABLE target (k INT PRIMARY KEY NOT ENFORCED, total BIGINT) WITH ('connector' = 'jdbc', 'table-name' = '$2',

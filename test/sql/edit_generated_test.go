@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream/streamtest"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/compat"
+	"github.com/flink-go/flink-go/internal/engine/refill"
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/logical"
@@ -42,6 +44,7 @@ type reader struct {
 type editedJob struct {
 	*rand.Rand
 	oracle
+	gates
 	t       *testing.T
 	script  *editable
 	job     *session.Job
@@ -52,13 +55,20 @@ type editedJob struct {
 	live    map[string][]fact   // the rows of each changelog
 	read    map[string]int      // by path: how many records the job has ever read
 	readers map[string]*reader  // by UID
-	sinks   map[string]string   // topics by UID
+	sinks   map[string]string   // topics by UID; "" for the append-only table
 	written map[string]map[string]sinkRow
+	stored  map[string]map[string]string // the same rows, packed
+	log     map[int]map[int64]int        // as oracle.logged
 	ids     int64
 }
 
 func (j *editedJob) Source(uid string, s *logical.Source, columns []int) stream.Source[vector.Batch] {
-	j.readers[uid] = &reader{table: s.Table, columns: columns, path: s.Table.Options["path"]}
+	if refill.KindOf(uid) == refill.Present {
+		j.targets[uid] = s.Table
+	} else {
+		path := cmp.Or(s.Table.Options["path"], s.Table.Options["topic"])
+		j.readers[uid] = &reader{table: s.Table, columns: columns, path: path}
+	}
 	source := streamtest.Source[vector.Batch]()
 	source.Parallelism = 1
 	return source
@@ -75,7 +85,11 @@ func (*editedJob) Lookup(*connect.Table, []int) *connect.Lookup { return nil }
 func (j *editedJob) build(env *stream.Env) {
 	before := j.readers
 	j.readers, j.sinks, j.job.Connectors = map[string]*reader{}, map[string]string{}, j
+	j.targets = map[string]*connect.Table{}
 	j.job.Build(env)
+	if j.job.Script.Refill != nil {
+		j.takeOverGates(env)
+	}
 	for uid, r := range j.readers {
 		if old := before[uid]; old != nil && old.path == r.path {
 			r.next = old.next
@@ -115,8 +129,8 @@ func (j *editedJob) change(path string, f fact) {
 	j.files[path], j.live[path] = append(j.files[path], record{f, op}), append(j.live[path], f)
 }
 
-// feed adds some records to each file, has the job read them, and compares its sinks with the oracle.
-func (j *editedJob) feed(n int) {
+// produce adds some records to each file, and has the job read them.
+func (j *editedJob) produce(n int) {
 	for range n {
 		sales, stock := fmt.Sprint("sales", j.script.path), j.newFact()
 		j.files[sales] = append(j.files[sales], record{j.newFact(), vector.Insert})
@@ -125,15 +139,31 @@ func (j *editedJob) feed(n int) {
 		if j.IntN(2) == 0 {
 			j.change("shops", fact{id: j.Int64N(5), region: j.Int64N(3)})
 		}
-		for _, uid := range slices.Sorted(maps.Keys(j.readers)) {
-			j.deliver(uid)
-		}
+		j.deliverAll()
 	}
+}
+
+func (j *editedJob) deliverAll() {
+	for _, uid := range slices.Sorted(maps.Keys(j.readers)) {
+		j.deliver(uid)
+	}
+}
+
+// feed produces some records, and compares the sinks with the oracle.
+func (j *editedJob) feed(n int) {
+	j.produce(n)
 	if j.IntN(4) == 0 { // after an edit, that is before its first checkpoint
 		j.harness.Crash(0)
 	}
 	j.harness.Checkpoint()
+	j.compare()
+}
+
+func (j *editedJob) compare() {
 	j.collect()
+	if got, want := j.log[j.script.logPath], j.logged[j.script.logPath]; !maps.Equal(got, want) {
+		j.t.Fatalf("the append-only table has %v, want %v", got, want)
+	}
 	for _, in := range j.script.inserts {
 		if faults := j.faults(j.script, in, j.written[in.target()]); faults != nil && !j.promise(in).void {
 			j.t.Fatal(strings.Join(faults, "\n"))
@@ -186,22 +216,42 @@ func (r *reader) decode(t *testing.T, next record) vector.Batch {
 	return *b
 }
 
-func (j *editedJob) collect() {
+// collect applies the output to the targets, and returns the number of its rows.
+func (j *editedJob) collect() (rows int) {
 	for uid, topic := range j.sinks {
-		if j.written[topic] == nil {
-			j.written[topic] = map[string]sinkRow{}
-		}
 		for _, b := range streamtest.Output[vector.Batch](j.harness, uid) {
 			for i := range b.Len {
-				key := strings.Clone(b.Columns[0].Get(i).Str)
-				delete(j.written[topic], key)
-				if !b.Op(i).Retracts() {
-					j.written[topic][key] = sinkRowOf(func(c int) (int64, bool) {
-						return b.Columns[1+c].Get(i).Int, b.Columns[1+c].IsNull(i)
-					})
-				}
+				j.write(topic, &b, i)
 			}
+			rows += b.Len
 		}
+	}
+	return rows
+}
+
+func (j *editedJob) write(topic string, b *vector.Batch, i int) {
+	if path := j.script.logPath; topic == "" {
+		if j.log[path] == nil {
+			j.log[path] = map[int64]int{}
+		}
+		j.log[path][b.Columns[0].Get(i).Int]++
+		return
+	}
+	if j.written[topic] == nil {
+		j.written[topic], j.stored[topic] = map[string]sinkRow{}, map[string]string{}
+	}
+	key := strings.Clone(b.Columns[0].Get(i).Str)
+	before := j.written[topic][key]
+	delete(j.written[topic], key)
+	delete(j.stored[topic], key)
+	if !b.Op(i).Retracts() {
+		j.stored[topic][key] = string(b.PackRow(nil, i))
+		j.written[topic][key] = sinkRowOf(func(c int) (int64, bool) {
+			return b.Columns[1+c].Get(i).Int, b.Columns[1+c].IsNull(i)
+		})
+	}
+	if j.differences && j.written[topic][key] == before {
+		j.t.Fatalf("%s gets [%s] for %s, which is no difference", topic, before, key)
 	}
 }
 
@@ -243,16 +293,21 @@ func (j *editedJob) forget(path string) {
 	}
 }
 
-// TestGeneratedEdits changes one thing in a generated script at a random point of its input, and then rolls back or
-// changes another. Each time, the sinks must have what the report has promised.
+// TestGeneratedEdits changes one thing in a generated script at a random point of its input, by an upgrade or a refill,
+// and then rolls back or changes another. Each time, the sinks must have what the report has promised.
 func TestGeneratedEdits(t *testing.T) {
-	verdicts, compared := map[string]int{}, 0
-	for seed := *firstSeed; seed < *firstSeed+*editSeeds; seed++ {
+	verdicts, compared, seeds := map[string]int{}, 0, *editSeeds
+	if testing.Short() {
+		seeds /= 2
+	}
+	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			j := &editedJob{
 				Rand: rand.New(rand.NewPCG(seed, 41)), t: t, files: map[string][]record{}, live: map[string][]fact{},
-				read: map[string]int{}, written: map[string]map[string]sinkRow{}, oracle: oracle{
-					facts: map[bool]map[int64]fact{false: {}, true: {}}, regions: map[int64]int64{}, promises: map[string]*promise{},
+				read: map[string]int{}, written: map[string]map[string]sinkRow{}, stored: map[string]map[string]string{},
+				log: map[int]map[int64]int{}, oracle: oracle{
+					facts: map[bool]map[int64]fact{false: {}, true: {}}, regions: map[int64]int64{},
+					promises: map[string]*promise{}, logged: map[int]map[int64]int{},
 				},
 			}
 			first := newEditable(j.Rand)
@@ -260,19 +315,24 @@ func TestGeneratedEdits(t *testing.T) {
 			j.script = first
 			j.job, j.graph = j.plan(first)
 			j.harness = streamtest.New(t, j.build)
-			j.feed(j.IntN(30))
+			j.feed(j.IntN(40))
 			for step := range 2 {
 				next, what, harmless := j.script.edited(j.Rand)
-				rollback := step == 1 && j.script != first && j.IntN(2) == 0
+				rollback := step == 1 && j.script != first && (j.IntN(2) == 0 || j.script.path != first.path)
 				if rollback {
 					next, what, harmless = first, "a rollback", false
 				}
 				t.Log("the edit:", what)
-				verdict := j.switchTo(next, rollback)
-				verdicts[verdict]++
-				if harmless && verdict != "kept" {
-					t.Fatalf("the verdict on a harmless edit is %q", verdict)
+				verdict := "refilled"
+				if rollback || j.IntN(4) > 0 || !j.refill(next) {
+					if verdict = j.switchTo(next, rollback); harmless && verdict != "kept" {
+						t.Fatalf("the verdict on a harmless edit is %q", verdict)
+					}
 				}
+				if verdict == "refused" && !rollback && j.refill(next) {
+					verdict = "refilled"
+				}
+				verdicts[verdict]++
 				j.feed(1 + j.IntN(25))
 			}
 			if !j.promise(j.script.inserts[0]).void {
@@ -281,7 +341,8 @@ func TestGeneratedEdits(t *testing.T) {
 		})
 	}
 	t.Log(verdicts, compared)
-	if n := int(*editSeeds); n >= 100 && len(verdicts) > 1 && (verdicts["kept"] < n/2 || compared < n/2) {
+	if n := int(seeds); n >= 100 && len(verdicts) > 1 && (verdicts["kept"] < n/2 || verdicts["refilled"] < n/4 ||
+		compared < n/2) {
 		t.Errorf("the verdicts are %v, and only %d of %d results were compared to the end", verdicts, compared, n)
 	}
 }

@@ -20,6 +20,8 @@ type editable struct {
 	path, name  int // of the table sales
 	tuning      int // options and settings that are free to change
 	inserts     []insert
+	// An append-only table gets the IDs of the sales that pass a filter, unless that is negative.
+	logFilter, logPath int
 }
 
 type insert struct {
@@ -93,7 +95,10 @@ var (
 	}
 )
 
-const amountAsText = "CAST(amount AS STRING)"
+const (
+	amountAsText    = "CAST(amount AS STRING)"
+	unjoinedFilters = 4 // the first ones
+)
 
 // output is a column of a sink after its key. It is an aggregate, or else the value of one row.
 type output struct {
@@ -143,10 +148,9 @@ func (s *editable) text() string {
 	fmt.Fprintf(&b, "SET 'table.local-time-zone' = 'GMT+%02d:00'; SET 'table.exec.batch-rows' = '%d';\n"+
 		"CREATE TABLE sales%d %s WITH ('connector' = 'filesystem', 'path' = 'sales%d', 'format' = 'csv',\n"+
 		"  'csv.null-literal' = '%s', 'source.monitor-interval' = '%[2]d s');\n"+
-		"CREATE TABLE stock %[4]s WITH ('connector' = 'filesystem', 'path' = 'stock', 'format' = 'debezium-json');\n"+
-		"CREATE TABLE shops (code INT, region INT)\n"+
-		"  WITH ('connector' = 'filesystem', 'path' = 'shops', 'format' = 'debezium-json');\n",
-		s.zone, 1+s.tuning, s.name, columns, s.path, s.nullLiteral)
+		"CREATE TABLE stock %[4]s WITH (%[7]s 'stock');\nCREATE TABLE shops (code INT, region INT) WITH (%[7]s 'shops');\n",
+		s.zone, 1+s.tuning, s.name, columns, s.path, s.nullLiteral, "'connector' = 'kafka', 'format' = 'debezium-json', "+
+			"'properties.bootstrap.servers' = '127.0.0.1:1', 'scan.startup.mode' = 'earliest-offset', 'topic' =")
 	var statements []string
 	for _, in := range s.inserts {
 		fmt.Fprintf(&b, "CREATE TABLE %s (k STRING PRIMARY KEY NOT ENFORCED, %s c%d TIMESTAMP(6))\n"+
@@ -154,6 +158,12 @@ func (s *editable) text() string {
 			"  'key.format' = 'json', 'value.format' = 'json', 'properties.linger.ms' = '%d');\n",
 			in.name(), numberColumns(), len(outputs)-1, in.target(), s.tuning)
 		statements = append(statements, "\n"+s.statement(in))
+	}
+	if s.logFilter >= 0 {
+		fmt.Fprintf(&b, "CREATE TABLE log (id INT) WITH ('connector' = 'filesystem', 'path' = 'log%d', 'format' = 'csv');\n",
+			s.logPath)
+		statements = append(statements, fmt.Sprintf("\nINSERT INTO log SELECT id FROM sales%d WHERE %s", s.name,
+			filters[s.logFilter].sql))
 	}
 	return b.String() + set(statements...)
 }
@@ -212,6 +222,7 @@ func (in insert) valid() insert {
 
 func newEditable(r *rand.Rand) *editable {
 	s := &editable{amount: r.IntN(2) * r.IntN(3), precision: 3 * r.IntN(2), nullLiteral: "x"}
+	s.logFilter = max(r.IntN(3*unjoinedFilters)-2*unjoinedFilters, -1)
 	for sink := range 1 + r.IntN(2) {
 		s.inserts = append(s.inserts, newInsert(r, sink))
 	}
@@ -226,7 +237,15 @@ func (s *editable) edited(r *rand.Rand) (_ *editable, what string, harmless bool
 	other := func(current, n int) int { return (current + 1 + r.IntN(n-1)) % n }
 	none := func(test func(insert) bool) bool { return !slices.ContainsFunc(s.inserts, test) }
 	insertOnly := none(func(in insert) bool { return in.changelog })
-	switch r.IntN(18) {
+	kinds := 19
+	if s.logFilter >= 0 {
+		kinds += 4
+	}
+	switch r.IntN(kinds) {
+	case 19, 20:
+		what, next.logFilter = "the filter of an append-only table", other(s.logFilter, unjoinedFilters)
+	case 21, 22:
+		what, next.logPath = "the path of an append-only table", s.logPath+1
 	case 0, 1, 2:
 		what, next.amount = "the type of amount", other(s.amount, len(amountTypes))
 		from, to := amountTypes[s.amount], amountTypes[next.amount]
@@ -246,7 +265,7 @@ func (s *editable) edited(r *rand.Rand) (_ *editable, what string, harmless bool
 		what, next.zone = "the time zone", 9-s.zone
 	case 8:
 		what, next.nullLiteral = "an option of a format", cmp.Or(map[string]string{"x": "y"}[s.nullLiteral], "x")
-	case 9:
+	case 9, 18:
 		what, next.path, next.name = "the path of a source, and maybe its name", s.path+1, s.name+r.IntN(2)
 	case 10:
 		what, next.tuning, harmless = "free options", s.tuning+1, true

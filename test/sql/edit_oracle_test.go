@@ -44,7 +44,8 @@ type oracle struct {
 	facts    map[bool]map[int64]fact // those of stock under true
 	regions  map[int64]int64
 	arrivals int
-	promises map[string]*promise // by the name of the sink
+	promises map[string]*promise   // by the name of the sink
+	logged   map[int]map[int64]int // by logPath: how often each ID is there
 }
 
 func (o *oracle) promise(in insert) *promise {
@@ -58,6 +59,12 @@ func (o *oracle) add(s *editable, f fact, changelog bool) {
 	f = s.decoded(f, changelog)
 	f.arrival, o.arrivals = o.arrivals, o.arrivals+1
 	o.facts[changelog][f.id] = f
+	if !changelog && s.logFilter >= 0 && filters[s.logFilter].holds(s, f) {
+		if o.logged[s.logPath] == nil {
+			o.logged[s.logPath] = map[int64]int{}
+		}
+		o.logged[s.logPath][f.id] = 1
+	}
 	for _, in := range s.inserts {
 		filter := filters[in.filter]
 		if !changelog {
