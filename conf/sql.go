@@ -49,7 +49,8 @@ var (
 	TableAllTimeAttributes = Option[bool]{
 		Key: "table.optimizer.all-time-attributes", Type: boolean(),
 		Doc: "An `INSERT` always uses the [time attributes](sql.md#time-attributes) behind a deduplication or Top-N, " +
-			"even if it then cannot restore the state of release `98e56cd`",
+			"and a correlated `EXISTS` or `IN` is one join, even if the job then cannot restore the " +
+			"state of release `98e56cd`",
 	}
 	TableSinkNotNullEnforcer = Option[string]{
 		Key: "table.exec.sink.not-null-enforcer", Type: enum("ERROR", "DROP"), Default: "ERROR",

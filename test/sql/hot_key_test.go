@@ -33,6 +33,10 @@ func TestHotKeysSurviveRestores(t *testing.T) {
 			") WHERE n BETWEEN 3 AND 70",
 		"shared ranks": "WITH r AS (SELECT RANK() OVER (ORDER BY amount) AS n, id FROM " + latest + ") " +
 			"SELECT id, n, 0, 0 FROM r WHERE n <= 3 UNION ALL SELECT id, n, 1, 1 FROM r",
+		"band join": "SELECT x.id, y.id, 0, 0 FROM orders x JOIN orders y ON x.phase / 9 = y.phase / 9 " +
+			"AND x.amount BETWEEN y.amount - 20 AND y.amount + 30",
+		"largest": "SELECT id, amount, 0, 0 FROM " + latest +
+			" WHERE amount + 500 >= ALL (SELECT amount FROM " + latest + ")",
 		"revised": "SELECT id, SUM(amount) OVER (ORDER BY amount, id) FROM " + latest,
 	} {
 		if testing.Short() && name != "frame" {

@@ -42,11 +42,11 @@ func TestIntervalJoinsAgreeWithBatchMode(t *testing.T) {
 		query := fmt.Sprintf(queries[seed%len(queries)], b[0], b[1])
 		run := func(mode string) []string {
 			output, err := execute(t, fmt.Sprintf(`SET 'execution.runtime-mode' = '%s';
-				SET 'table.exec.batch-rows' = '16';
+				SET 'table.exec.batch-rows' = '16'; SET 'table.optimizer.all-time-attributes' = '%t';
 				SET 'state.backend.type' = '%s'; SET 'parallelism.default' = '1';
 				CREATE TABLE t (id INT, k INT, v INT, ts TIMESTAMP(%d), WATERMARK FOR ts AS ts - INTERVAL '%d' MINUTE)
 				WITH ('connector' = 'filesystem', 'path' = '%s', 'format' = 'json'); %s`,
-				mode, []string{"hashmap", "hashmap", "pebble"}[seed%3], seed/5*3, 1+seed/2%2*9, path, query))
+				mode, seed > 4, []string{"hashmap", "hashmap", "pebble"}[seed%3], seed/5*3, 1+seed/2%2*9, path, query))
 			must(t, err)
 			return finalRows(t, output)
 		}

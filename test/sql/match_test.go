@@ -1,54 +1,101 @@
 package sql
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
-// A failed attempt rules out those from the other rows of its first run. Go's regexp tries them all. It would give
-// rows back, but cannot here, because no row fits two variables.
-func TestMatchesAgreeWithRegexp(t *testing.T) {
-	patterns := [][2]string{
-		{"A+ B", "a+b"}, {"A* B C", "a*bc"}, {"A{3,} B", "a{3,}b"}, {"A{1,2} B", "a{1,2}b"}, {"A+ B+ C A", "a+b+ca"},
+var patternSeeds = flag.Int("pattern-seeds", 2, "the number of jobs with generated patterns")
+
+// patternInput returns orders whose amounts come in runs, and those of each customer in their order.
+func patternInput(random *rand.Rand) (orders []change, byCustomer [2][]matchRow) {
+	const rows = 240
+	v := 0
+	for id := range rows {
+		if random.IntN(3) == 0 {
+			v = random.IntN(4)
+		}
+		cust, row := random.IntN(5)/4, matchRow{id, v, id * 2 / 3}
+		byCustomer[cust] = append(byCustomer[cust], row)
+		orders = append(orders, change{1 + id*phases/rows, vector.Insert, fmt.Sprintf(
+			`{"id":%d,"cust":%d,"amount":%d,"ts":"%s"}`, id, cust, v,
+			time.Unix(int64(row.second), 0).UTC().Format(time.DateTime))})
 	}
-	for seed, pattern := range patterns {
+	return orders, byCustomer
+}
+
+// Each job has many patterns, and goes through two savepoints and rescales.
+func TestMatchesAgreeWithBruteForce(t *testing.T) {
+	patterns := 30
+	if testing.Short() {
+		patterns = 5
+	}
+	for seed := range *patternSeeds {
 		random := rand.New(rand.NewPCG(uint64(seed), 0))
-		var letters, lines []byte
-		for i := range 600 {
-			letters = append(letters, "aaabbc"[random.IntN(6)])
-			lines = fmt.Appendf(lines, "%d,%c,%s\n", i, letters[i], time.Unix(int64(i), 0).UTC().Format(time.DateTime))
-		}
-		path := filepath.Join(t.TempDir(), "t.csv")
-		must(t, os.WriteFile(path, lines, 0o644))
-		output, err := execute(t, fmt.Sprintf(`SET 'table.exec.batch-rows' = '7';
-			CREATE TABLE t (id INT, s STRING, ts TIMESTAMP(3), WATERMARK FOR ts AS ts)
-			WITH ('connector' = 'filesystem', 'path' = '%s', 'format' = 'csv');
-			SELECT f * 1000 + l FROM t MATCH_RECOGNIZE (ORDER BY ts MEASURES FIRST(id) AS f, LAST(id) AS l
-			PATTERN (%s C{0,1}?) DEFINE A AS A.s = 'a', B AS s = 'b', C AS C.s = 'c')`, path, pattern[0]))
-		must(t, err)
-		rows, err := materialize(output, false)
-		must(t, err)
-		var got, want []string
-		for _, r := range rows {
-			got = append(got, *r[0])
-		}
-		oracle := regexp.MustCompile("^" + pattern[1])
-		for i := range letters {
-			if found := oracle.Find(letters[i:]); found != nil {
-				want = append(want, fmt.Sprint(i*1000+i+len(found)-1))
+		orders, byCustomer := patternInput(random)
+		script := "CREATE VIEW input AS SELECT id, cust, amount AS v, ts FROM orders;"
+		var inserts []string
+		var wanted [][]string
+		for len(inserts) < patterns {
+			p := generatePattern(random)
+			first, valid := p.matches(0, byCustomer[0])
+			second, alsoValid := p.matches(1, byCustomer[1])
+			if !valid || !alsoValid || len(first) == 0 && random.IntN(4) > 0 {
+				continue
 			}
+			query := "SELECT * FROM input " + p.clause("")
+			if random.IntN(3) == 0 { // OVER would drop a match that comes after its watermark.
+				query = "SELECT cust, a, b, MAX(c) OVER (PARTITION BY a ORDER BY t) FROM input " +
+					p.clause(", MATCH_ROWTIME() AS t")
+			}
+			script += fmt.Sprintf("CREATE TABLE t%d LIKE bag;", len(inserts))
+			inserts = append(inserts, fmt.Sprintf("INSERT INTO t%d %s", len(inserts), query))
+			wanted = append(wanted, slices.Sorted(slices.Values(append(first, second...))))
 		}
-		slices.Sort(got)
-		slices.Sort(want)
-		sameRows(t, pattern[0], got, want)
-		if len(want) == 0 {
-			t.Errorf("%s has no match", pattern[0])
+		p := newPhased(t)
+		p.input["orders"] = orders
+		for phase := 1; phase <= phases; phase++ {
+			must(t, p.run(script+set(inserts...), phase, []string{"hashmap", "pebble"}[seed%2], false))
 		}
+		for i, insert := range inserts {
+			sameRows(t, fmt.Sprint("seed ", seed, ": ", insert), p.rows(fmt.Sprint("t", i)), wanted[i])
+		}
+	}
+}
+
+// The rows of partial matches stay, and the new pattern looks at them again.
+func TestAnEditedPatternIsReportedAndApplied(t *testing.T) {
+	query := func(pattern, phase string) string {
+		return "SELECT cust, low, high, n FROM orders MATCH_RECOGNIZE (PARTITION BY cust ORDER BY ts " +
+			"MEASURES FIRST(id) AS low, C.id AS high, COUNT(B.id) AS n PATTERN (" + pattern + ") " +
+			"DEFINE C AS C.phase = " + phase + ")"
+	}
+	before, after := "INSERT INTO bag "+query("B+? C", "3"), query("(A B)+? C", "2")
+	p := newPhased(t)
+	must(t, p.run(before, 1, "hashmap", false))
+	report := fmt.Sprint(p.check("INSERT INTO bag "+after, p.savepoint()).States)
+	for _, want := range []string{"new: PATTERN ((A{1,1}, B{1,1}){1,}?", "no longer: DEFINE C AS"} {
+		if !strings.Contains(report, want) {
+			t.Errorf("the report lacks %q: %s", want, report)
+		}
+	}
+	must(t, p.run("INSERT INTO bag "+after, phases, "hashmap", false))
+	sameRows(t, after, p.rows("bag"), batchRows(t, after))
+}
+
+func TestPartialMatchesAreBounded(t *testing.T) {
+	_, err := execute(t, `CREATE TABLE t (v INT, ts AS PROCTIME())
+		WITH ('connector' = 'datagen', 'number-of-rows' = '99');
+		SELECT * FROM t MATCH_RECOGNIZE (ORDER BY ts MEASURES COUNT(*) AS n PATTERN ((A | B)+ C)
+		DEFINE C AS SUM(CAST(A.v AS BIGINT)) = 0.5)`)
+	if err == nil || !strings.Contains(err.Error(), "10000 partial matches that start at one row: add WITHIN") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -87,22 +87,35 @@ func compareValues(a, b string) int {
 // sortCounts moves Counts into the list of Sorted.
 func (m *Collections) sortCounts(sorted ordered.List[ordered.Value]) {
 	for _, packed := range slices.SortedFunc(maps.Keys(m.Counts), compareValues) {
-		sorted.Append(ordered.Value{Packed: packed, N: m.Counts[packed]})
+		sorted.Append(ordered.Value{Packed: packed, N: m.Counts[packed], Hint: hintOf(packed)})
 	}
 	m.Counts = nil
 }
 
+func hintOf(packed string) (hint int64) {
+	if vector.Class(packed[0]-1) == vector.Ints {
+		hint, _ = vector.UnpackInt(packed)
+	}
+	return hint
+}
+
 // countSorted is count for a sorted list.
 func countSorted(sorted ordered.List[ordered.Value], packed string, weight int64) int64 {
-	i, v, ok := sorted.Find(func(v ordered.Value) bool { return compareValues(v.Packed, packed) >= 0 })
+	hint := hintOf(packed)
+	i, v, ok := sorted.Find(func(v ordered.Value) bool {
+		if hint != 0 && v.Hint != 0 {
+			return v.Hint >= hint
+		}
+		return compareValues(v.Packed, packed) >= 0
+	})
 	switch {
 	case !ok || v.Packed != packed:
-		sorted.Insert(i, ordered.Value{Packed: strings.Clone(packed), N: weight})
+		sorted.Insert(i, ordered.Value{Packed: strings.Clone(packed), N: weight, Hint: hint})
 		return weight
 	case v.N+weight == 0:
 		sorted.Delete(i, i+1)
 	default:
-		sorted.Set(i, ordered.Value{Packed: v.Packed, N: v.N + weight})
+		sorted.Set(i, ordered.Value{Packed: v.Packed, N: v.N + weight, Hint: hint})
 	}
 	return v.N + weight
 }

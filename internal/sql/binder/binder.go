@@ -119,6 +119,9 @@ func (b *Binder) optimize(n *logical.Node, appliesChanges bool, suits func(*logi
 		suits = nil
 	}
 	b.spendOnPlan(n, true)
+	if b.settings.AllTimeAttributes && !b.settings.Batch {
+		n = logical.WithDirectSemiJoins(n)
+	}
 	n, err := logical.Optimize(n, b.settings.Batch, b.settings.Costs, suits)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/flink-go/flink-go/internal/sql/expr"
 	"github.com/flink-go/flink-go/internal/sql/logical"
+	"github.com/flink-go/flink-go/internal/sql/pattern"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
 )
 
@@ -53,18 +54,19 @@ func (b *Binder) match(f *syntax.From) *logical.Node {
 
 // checkPattern returns the variables of a pattern.
 func checkPattern(steps []syntax.PatternStep) (variables []string) {
-	const maxSteps = 100
-	last := steps[len(steps)-1]
-	switch {
-	case len(steps) > maxSteps:
-		fail(last.Pos, "a pattern has at most %d variables", maxSteps)
-	case last.Min != last.Max && !last.Reluctant:
+	variables = pattern.Mentions(steps)
+	switch last := steps[len(steps)-1]; {
+	case len(variables) > pattern.MaxVariables:
+		fail(last.Pos, "a pattern has at most %d variables", pattern.MaxVariables)
+	case pattern.Nesting(steps) > pattern.MaxNesting:
+		fail(last.Pos, "a pattern has at most %d levels of quantifiers", pattern.MaxNesting)
+	case pattern.IsFlat(steps) && last.Min != last.Max && !last.Reluctant:
 		fail(last.Pos, "a pattern cannot end with a greedy quantifier, which would never be complete: "+
 			"add a variable that ends the match, or make it reluctant with ?")
-	case !slices.ContainsFunc(steps, func(s syntax.PatternStep) bool { return s.Min > 0 }):
+	case pattern.MatchesNothing(steps):
 		fail(last.Pos, "a pattern must match at least one row")
 	}
-	return mapped(steps, func(s syntax.PatternStep) string { return s.Variable })
+	return variables
 }
 
 func (p *patternScope) variable(at syntax.Pos, name string) string {

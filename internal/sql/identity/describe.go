@@ -120,6 +120,9 @@ func (d *describer) stateful(s Stateful) *sqlstate.Operator {
 	for i, in := range s.Inputs {
 		described := d.input(in, role != sqlstate.Groups)
 		described.Retracts = matchesRetractions(s, i)
+		if op, isMatch := n.Op.(logical.Match); isMatch {
+			described.Conditions = append(described.Conditions, conditionTerms(d.matchConditions(op, first.columns))...)
+		}
 		if role != sqlstate.Relay && !s.Migrates || role == sqlstate.Rows && described.Retracts && !s.Holds {
 			o.Role = sqlstate.Rigid
 		}
@@ -149,10 +152,14 @@ func termID(t sqlstate.Term) string { return t.ID }
 
 func callID(c sqlstate.Call) string { return c.ID }
 
+func conditionTerms(all []term) []sqlstate.Term {
+	return mapped(all, func(t term) sqlstate.Term { return sqlstate.Term{ID: t.id, Text: t.text} })
+}
+
 func (d *describer) input(of Input, withColumns bool) sqlstate.Input {
 	n, l := of.Rows, d.of(of.Rows)
 	in := sqlstate.Input{Retracts: n.Updating, Replayable: true}
-	in.Conditions = mapped(l.conditions, func(t term) sqlstate.Term { return sqlstate.Term{ID: t.id, Text: t.text} })
+	in.Conditions = conditionTerms(l.conditions)
 	for i := 0; i < len(n.Columns) && withColumns; i++ {
 		in.Columns = append(in.Columns, d.stored(l.columns[i], n.Columns[i]))
 	}

@@ -97,6 +97,8 @@ func (exact) signature(e *expr.Expr, revised bool) string {
 
 func (exact) definition(c aggregate.Call) string { return c.Definition() }
 
+func (exact) knowsPatterns() bool { return true }
+
 // A result that is retracted must be computed as it was emitted, also from a widened accumulator.
 func (exact) result(value term, c aggregate.Call, updating bool) term {
 	keepsValue := c.Name == "MIN" || c.Name == "MAX" || c.Name == "SUM" && c.Type.Kind == types.Decimal

@@ -12,7 +12,7 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/expr"
 	"github.com/flink-go/flink-go/internal/sql/logical"
-	"github.com/flink-go/flink-go/internal/sql/syntax"
+	"github.com/flink-go/flink-go/internal/sql/pattern"
 	"github.com/flink-go/flink-go/internal/sql/types"
 )
 
@@ -32,6 +32,8 @@ type scheme interface {
 	// signature returns what the result of a call depends on beside its name and the values of its arguments.
 	signature(e *expr.Expr, revised bool) string
 	definition(aggregate.Call) string
+	// knowsPatterns reports whether the pattern of MATCH_RECOGNIZE counts as a condition.
+	knowsPatterns() bool
 	// result returns the value of an aggregate function.
 	result(value term, c aggregate.Call, updating bool) term
 	// stored describes a column as state holds it.
@@ -161,6 +163,7 @@ func (t *tracer) trace(l *lineage, n *logical.Node, in []term) {
 		})
 	case logical.Match:
 		l.columns = append(pick(in, op.Keys), t.measures(op, in)...)
+		l.conditions = t.matchConditions(op, in)
 	case logical.OneRow, logical.Normalize, logical.Versions, logical.RuntimeFilter: // they pass their input on
 	default:
 		whole := t.opaque(n, in)
@@ -352,16 +355,39 @@ func trainTerm(op logical.Train, in []term) term {
 		op.Clusters), in...)
 }
 
-func (t *tracer) measures(m logical.Match, in []term) []term {
-	terms := mapped(m.Terms, func(x logical.Term) term {
+func (t *tracer) matchTerms(m logical.Match, in []term) []term {
+	variables := pattern.Mentions(m.Pattern)
+	return mapped(m.Terms, func(x logical.Term) term {
 		var of term
 		if x.Aggregate != nil {
 			of = t.callTerm(*x.Aggregate, in)
 		} else {
 			of = in[x.Column]
 		}
-		step := slices.IndexFunc(m.Pattern, func(s syntax.PatternStep) bool { return s.Variable == x.Variable })
+		step := slices.Index(variables, x.Variable)
 		return derived(x.Variable+"."+of.text, fmt.Sprint("term ", step, x.First, x.Offset), of)
 	})
+}
+
+func (t *tracer) measures(m logical.Match, in []term) []term {
+	terms := t.matchTerms(m, in)
 	return mapped(m.Measures, func(e *expr.Expr) term { return t.expr(e, terms) })
+}
+
+// matchConditions returns what decides which rows match.
+func (t *tracer) matchConditions(m logical.Match, in []term) []term {
+	if !t.knowsPatterns() {
+		return nil
+	}
+	text := "PATTERN (" + logical.FormatPattern(m.Pattern, func(string) string { return "" }) + ")"
+	if m.Within > 0 {
+		text += " WITHIN " + logical.Span(m.Within)
+	}
+	text = strings.TrimSpace(text + " SKIP " + m.Skip + " " + m.SkipTo)
+	all, terms := []term{derived(text, hashOf(text, fmt.Sprint(m.Within)))}, t.matchTerms(m, in)
+	for variable, condition := range m.Define {
+		c := t.expr(condition, terms)
+		all = append(all, derived("DEFINE "+variable+" AS "+c.text, "define "+variable, c))
+	}
+	return sortedSet(all)
 }

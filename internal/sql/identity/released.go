@@ -41,6 +41,8 @@ func (released) signature(*expr.Expr, bool) string { return "" }
 
 func (released) definition(aggregate.Call) string { return "" }
 
+func (released) knowsPatterns() bool { return false }
+
 func (released) result(value term, _ aggregate.Call, _ bool) term { return value }
 
 func (released) stored(t term, c logical.Column) sqlstate.Term { return keyTerm(t, c) }

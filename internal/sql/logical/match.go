@@ -2,6 +2,7 @@ package logical
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/expr"
@@ -43,15 +44,26 @@ func (op Match) describe(_ *Node, d describer) string {
 		end := when(t.First, "FIRST") + when(!t.First, "LAST")
 		return fmt.Sprintf("%s(%s.%s, %d)", end, t.Variable, d.column(t.Column), t.Offset)
 	}
-	pattern := list(op.Pattern, func(s syntax.PatternStep) string {
-		text := fmt.Sprintf("%s{%d,%s}%s", s.Variable, s.Min, when(s.Max >= 0, fmt.Sprint(s.Max)), when(s.Reluctant, "?"))
-		if condition := op.Define[s.Variable]; condition != nil {
-			text += " AS " + condition.Format(terms.column)
+	pattern := FormatPattern(op.Pattern, func(variable string) string {
+		if condition := op.Define[variable]; condition != nil {
+			return " AS " + condition.Format(terms.column)
 		}
-		return text
+		return ""
 	})
 	return words(terms.exprs(op.Measures), "pattern", pattern, when(op.Within > 0, "within "+Span(op.Within)), "skip",
 		op.Skip, op.SkipTo, d.keys(op.Keys), d.order(op.Order))
+}
+
+// FormatPattern spells a pattern, with some text after each variable and its quantifier.
+func FormatPattern(steps []syntax.PatternStep, after func(variable string) string) string {
+	return list(steps, func(s syntax.PatternStep) string {
+		quantifier := fmt.Sprintf("{%d,%s}%s", s.Min, when(s.Max >= 0, fmt.Sprint(s.Max)), when(s.Reluctant, "?"))
+		if s.Group == nil {
+			return s.Variable + quantifier + after(s.Variable)
+		}
+		alternatives := mapped(s.Group, func(steps []syntax.PatternStep) string { return FormatPattern(steps, after) })
+		return "(" + strings.Join(alternatives, " | ") + ")" + quantifier
+	})
 }
 
 func (Match) keepsState(*Node) bool { return true }

@@ -10,6 +10,8 @@ import (
 type Value struct {
 	Packed string
 	N      int64
+	// Hint, unless it is 0, has the order of Packed. Comparing it saves the cache miss of reading the string.
+	Hint int64
 }
 
 // Values is the two fields of a List, for an owner that has no slice from an earlier release.
@@ -77,7 +79,7 @@ func (b Bag) Add(s string) {
 		return
 	}
 	byArrival, byValue := b.lists()
-	v := Value{s, byArrival.Last().N + 1}
+	v := Value{Packed: s, N: byArrival.Last().N + 1}
 	byArrival.Append(v)
 	if byValue.Len() > 0 {
 		index(byValue, v)
@@ -96,7 +98,7 @@ func (b Bag) outgrow() {
 	*b.Long = new(Arrivals)
 	byArrival, _ := b.lists()
 	for i, s := range *b.Short {
-		byArrival.Append(Value{s, int64(i)})
+		byArrival.Append(Value{Packed: s, N: int64(i)})
 	}
 	*b.Short = nil
 }
@@ -159,7 +161,7 @@ func (b Bag) Rewrite(f func(string) string) {
 	}
 	if *b.Long != nil {
 		byArrival, byValue := b.lists()
-		byArrival.Rewrite(func(v Value) Value { return Value{f(v.Packed), v.N} })
+		byArrival.Rewrite(func(v Value) Value { return Value{Packed: f(v.Packed), N: v.N} })
 		byValue.Clear()
 	}
 }

@@ -69,14 +69,14 @@ func TestListAgreesWithSlice(t *testing.T) {
 		var states [2]Values // they share the store
 		var models [2][]Value
 		for i := range r.IntN(100) { // as an earlier release has left it
-			models[0] = append(models[0], Value{fmt.Sprintf("%03d", i), 1})
+			models[0] = append(models[0], Value{Packed: fmt.Sprintf("%03d", i), N: 1})
 		}
 		states[0].Tail = slices.Clone(models[0])
 		store := restore()
 		for step := range 3000 {
 			which := r.IntN(2)
 			l, model := states[which].In(store).Weighted(weight), models[which]
-			v := Value{fmt.Sprintf("%03d", r.IntN(300)), r.Int64N(4)}
+			v := Value{Packed: fmt.Sprintf("%03d", r.IntN(300)), N: r.Int64N(4)}
 			isAfter := func(other Value) bool { return other.Packed > v.Packed }
 			place := len(model)
 			if i := slices.IndexFunc(model, isAfter); i >= 0 {
@@ -106,7 +106,7 @@ func TestListAgreesWithSlice(t *testing.T) {
 			case action < 99:
 				store = restore()
 			default:
-				l.Rewrite(func(v Value) Value { return Value{v.Packed, 3 - v.N} })
+				l.Rewrite(func(v Value) Value { return Value{Packed: v.Packed, N: 3 - v.N} })
 				for i := range model {
 					model[i].N = 3 - model[i].N
 				}

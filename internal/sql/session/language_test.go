@@ -94,6 +94,12 @@ func TestNoClauseIsIgnored(t *testing.T) {
 		{"SELECT SUM(a) OVER w FROM t WINDOW w AS (ORDER BY ts), w AS (ORDER BY now)", "w is defined twice"},
 		{"SELECT * FROM t MATCH_RECOGNIZE (ORDER BY ts MEASURES LAST(x.a) FILTER (WHERE a > 1) AS l PATTERN (x))",
 			"LAST takes no DISTINCT"},
+		{matching("(x | y?) z*"), "must match at least one row"},
+		{matching("x () y"), "expected a name"},
+		{matching("x | "), "expected a name"},
+		{matching("PERMUTE(x, y)"), "PERMUTE is not supported"},
+		{matching(strings.Repeat("(", 9) + "x" + strings.Repeat(")+", 9)), "at most 8 levels of quantifiers"},
+		{matching(strings.Repeat("x | ", 100) + "x"), "at most 100 variables"},
 		{"SHOW JOBS LIKE 'a%'", "unexpected LIKE"},
 		{"CREATE DATABASE test; SELECT test.t.a FROM t", "unknown table test"},
 		{"SELECT DISTINCT default_catalog.default_database.t.a > 0, default_database.t.a < 4 FROM t", "+I TRUE,TRUE"},
@@ -229,4 +235,8 @@ func TestRangeFramesMatchAJoin(t *testing.T) {
 		FROM (VALUES ('NaN'), ('NaN'), ('Infinity'), ('1'), ('0'), (NULL)) AS v(x)`,
 		"+I 0,2|+I 1,1|+I Infinity,1|+I NaN,2|+I NaN,2|+I null,1",
 	}})
+}
+
+func matching(pattern string) string {
+	return "SELECT * FROM t MATCH_RECOGNIZE (ORDER BY ts MEASURES COUNT(*) AS n PATTERN (" + pattern + "))"
 }

@@ -15,6 +15,7 @@ import (
 type appendJoin struct {
 	pairing
 	stored [2]rowList // a *backend.List with a time to live
+	index  *joinIndex
 
 	// With a time to live: the processing times of the last rows in stored, and of those that were kept alive since.
 	arrivals [2]*backend.List
@@ -56,6 +57,7 @@ func newAppendJoin(k *keyed) *appendJoin {
 		renewals, mapErr := backend.NewMap(&k.rows.Scope, "renewals of "+sideNames[i], row, time)
 		j.arrivals[i], j.renewals[i], k.err = arrivals, renewals, errors.Join(k.err, listErr, mapErr)
 	}
+	j.index = newJoinIndex(&j.pairing, j)
 	j.withPartner = func(row any) bool {
 		j.emitPair(j.kind, j.input, j.current, *row.(*string))
 		return true
@@ -77,18 +79,42 @@ func (j *appendJoin) row(input int, r *keyedRow) {
 		}
 	}
 	j.kind, j.input, j.current = vector.Insert, input, r.payload()
-	j.stored[1-input].Each(j.withPartner)
+	j.emitPairs()
+	j.index.add(input, j.current)
 	j.stored[input].Append(&j.current)
 	if j.ttl != nil {
 		j.arrivals[input].Append(&j.ttl.now)
 	}
 }
 
+// emitPairs pairs the current row with those of the other input, except most that an inequality rules out.
+func (j *appendJoin) emitPairs() {
+	if !j.index.covers(1 - j.input) {
+		j.stored[1-j.input].Each(j.withPartner)
+		return
+	}
+	for e := range j.index.candidates(j.input, j.current) {
+		j.emitPair(j.kind, j.input, j.current, e.row())
+	}
+}
+
+func (j *appendJoin) count(input int) int { return j.stored[input].Len() }
+
+func (j *appendJoin) each(input int, f func(row string)) {
+	j.stored[input].Each(func(row any) bool {
+		f(*row.(*string))
+		return true
+	})
+}
+
+func (j *appendJoin) dropDerived() { j.index.clearAll() }
+
 func (j *appendJoin) timer(int64) { j.expire() }
 
 func (j *appendJoin) expire() bool {
 	for input, rows := range j.stored {
 		rows.Clear()
+		j.index.clear(input)
 		if j.ttl != nil {
 			j.arrivals[input].Clear()
 			j.renewals[input].Clear()
@@ -119,6 +145,7 @@ func (j *appendJoin) expireRows(input int, cutoff int64) (oldest int64, remains 
 	})
 	j.arrivals[input].Clear()
 	j.renewals[input].Clear()
+	j.index.clear(input)
 	for i := range kept {
 		j.arrivals[input].Append(&kept[i])
 	}
@@ -137,7 +164,7 @@ func (j *appendJoin) keepAlive(input int, row string) {
 		j.renewals[input].Set(&j.current, &j.ttl.now)
 	}
 	if j.spec.KeepAlive > 0 {
-		j.stored[1-input].Each(j.withPartner)
+		j.emitPairs()
 	}
 }
 

@@ -48,6 +48,9 @@ func (k *keyed) applyEdit() {
 	m := k.pending
 	k.pending = nil
 	k.Enter()
+	if l, ok := k.logic.(deriver); ok {
+		l.dropDerived()
+	}
 	changed := m.Changed()
 	if l, ok := k.logic.(migrator); ok && changed {
 		l.migrate(m)
@@ -147,15 +150,12 @@ func (k *keyed) roundings(input int, fields []string) [][]string {
 	return all
 }
 
-func migrateEntries(m *identity.Migration, input int, all []entry) {
-	for i, e := range all {
-		all[i].Packed = e.sortKey() + m.Row(input, e.row())
-	}
-}
-
-// migrateSorted is migrateEntries for rows with sort keys. position, unless it is nil, returns the At of an entry.
+// migrateSorted gives rows with sort keys the columns that they have now. position, unless it is nil, returns the At of
+// an entry.
 func (s *sorter) migrateSorted(m *identity.Migration, all []entry, position func(first vector.Value) int64) {
-	migrateEntries(m, 0, all)
+	for i, e := range all {
+		all[i].Packed = e.sortKey() + m.Row(0, e.row())
+	}
 	for i := 0; i < len(all) && len(m.Columns[0].Converted) > 0 && len(s.order) > 0; i++ {
 		key, first := s.keyOf(all[i].row())
 		all[i] = newEntry(all[i].At, key, all[i].row())

@@ -3,7 +3,6 @@ package streaming
 import (
 	"cmp"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/flink-go/flink-go/internal/sql/logical"
@@ -38,28 +37,20 @@ func byTime(a, b entry) int { return cmp.Compare(a.At, b.At) }
 
 func bySortKey(a, b entry) int { return strings.Compare(a.sortKey(), b.sortKey()) }
 
-// insertSorted inserts e after those that are equal.
-func insertSorted(all []entry, e entry, compare func(a, b entry) int) []entry {
-	if len(all) == 0 || compare(all[len(all)-1], e) <= 0 {
-		return append(all, e)
+func byTimeAndRow(a, b entry) int {
+	if a.At != b.At {
+		return cmp.Compare(a.At, b.At)
 	}
-	return slices.Insert(all, sort.Search(len(all), func(i int) bool { return compare(all[i], e) > 0 }), e)
+	return strings.Compare(a.Packed, b.Packed)
 }
 
-// indexAt returns the place of a row with some time among entries that are sorted by time, or -1.
-func indexAt(all []entry, at int64, row string) int {
-	i, _ := slices.BinarySearchFunc(all, entry{At: at}, byTime)
-	for ; i < len(all) && all[i].At == at; i++ {
-		if all[i].row() == row {
-			return i
-		}
+// withoutElement is slices.Delete of one element that moves nothing to remove the first.
+func withoutElement[T any](all []T, i int) []T {
+	if i > 0 {
+		return slices.Delete(all, i, i+1)
 	}
-	return -1
-}
-
-func dropFirst(all []entry, n int) []entry {
-	clear(all[:n])
-	return all[n:]
+	clear(all[:1])
+	return all[1:]
 }
 
 // sorter computes the sort keys of packed rows.

@@ -164,6 +164,10 @@ func (v *StateView) addResults(o *object, accumulators []aggregate.Accumulator) 
 	return o
 }
 
+func (v *StateView) sessions(all []sessionGroup) json.RawMessage {
+	return jsonArray(mapped(all, func(open sessionGroup) []byte { return v.group(&open.Group) }))
+}
+
 // shape decodes an entry of a state, and shows it.
 type shape func(v *StateView, schema *serde.Schema, encoded []byte) (json.RawMessage, error)
 
@@ -217,14 +221,19 @@ var (
 		return fmt.Appendf(nil, `{"count":%d}`, o.Count)
 	})
 	versionsShape = shapeOf(func(v *StateView, rows *[]string) json.RawMessage { return v.packedRows(1, *rows) })
-	timelineShape = shapeOf(func(v *StateView, line *timeline) json.RawMessage { return v.rows(0, line.Rows) })
 
 	stateShapes = map[string]shape{
 		"groups":     shapeOf((*StateView).group),
 		sideNames[0]: rowShape(0), sideNames[1]: rowShape(1), "latest rows": rowShape(0),
 		moreRowsStates[0]: rowNodeShape(0), moreRowsStates[1]: rowNodeShape(1),
-		moreValuesState: nodeShape((*StateView).values),
-		"sessions":      timelineShape, "partial matches": timelineShape,
+		moreValuesState:   nodeShape((*StateView).values),
+		moreSessionsState: nodeShape((*StateView).sessions),
+		"sessions": shapeOf(func(v *StateView, s *sessionRows) json.RawMessage {
+			return withTree(s.Tree, v.rows(0, s.Rows))
+		}),
+		"partial matches": shapeOf(func(v *StateView, s *matching) json.RawMessage {
+			return withTree(s.Tree, v.rows(0, s.Rows))
+		}),
 		"partitions": shapeOf(func(v *StateView, p *partition) json.RawMessage {
 			return withTree(p.Tree, v.rows(0, p.Rows))
 		}),
@@ -250,7 +259,7 @@ var (
 			return o.bytes()
 		}),
 		"session groups": shapeOf(func(v *StateView, s *sessionGroups) json.RawMessage {
-			return jsonArray(mapped(s.Open, func(open sessionGroup) []byte { return v.group(&open.Group) }))
+			return withTree(s.Tree, v.sessions(s.Open))
 		}),
 		joinedRowsState: shapeOf(func(v *StateView, rows *[]joinedRow) json.RawMessage {
 			return v.rows(0, mapped(*rows, func(j joinedRow) entry { return entry{Packed: j.Row} }))
@@ -263,8 +272,8 @@ var (
 		}),
 		"versions": shapeOf(func(v *StateView, h *history) json.RawMessage {
 			o := v.object()
-			o.raw("waiting", v.rows(0, h.Waiting.Rows))
-			o.raw("versions", v.rows(1, h.Versions))
+			o.raw("waiting", withTree(h.Waiting.Tree, v.rows(0, h.Waiting.Rows)))
+			o.raw("versions", withTree(h.Tree, v.rows(1, h.Versions)))
 			return o.bytes()
 		}),
 	}
@@ -278,8 +287,8 @@ func (v *StateView) Key(schema *serde.Schema, encoded []byte) (json.RawMessage, 
 // Value shows an encoded value, list element or map key of a state for which Type is not "". The rows of a join are
 // the keys of a map, and its values say how often each occurs.
 func (v *StateView) Value(state string, ofMap bool, schema *serde.Schema, encoded []byte) (json.RawMessage, error) {
-	switch hasNodes := slices.Contains(moreRowsStates[:], state) || state == moreValuesState ||
-		state == moreSlicesState; {
+	hasNodes := slices.Contains(append(moreRowsStates[:], moreValuesState, moreSlicesState, moreSessionsState), state)
+	switch {
 	case v.isJoinedVersions(state) && ofMap:
 		return versionsShape(v, schema, encoded)
 	case v.isJoinedVersions(state):

@@ -213,10 +213,7 @@ func (j *intervalJoin) timer(at int64) {
 func (j *intervalJoin) migrate(m *identity.Migration) {
 	j.state.each(j.keyed, func(s *intervalRows) {
 		for input := range j.stores {
-			j.list(s, input).Rewrite(func(e entry) entry {
-				e.Packed = e.sortKey() + m.Row(input, e.row())
-				return e
-			})
+			migrateRowsOf(m, input, j.list(s, input))
 		}
 	})
 	for input, rows := range j.unindexed {

@@ -15,7 +15,7 @@ import (
 // occurrences is what a join knows of the rows of one input that are equal.
 type occurrences struct {
 	Count    int64
-	Partners int64 // distinct rows of the other input
+	Partners int64 // distinct rows of the other input; with a decisive index, any positive number stands for some
 	// Expires is the watermark from which no partner can arrive. Where there is none, it is operator.MaxWatermark or,
 	// with a time to live, the processing time of the row.
 	Expires int64
@@ -31,6 +31,7 @@ type storedRow struct {
 type join struct {
 	pairing
 	stored  [2]*backend.Map // occurrences by row
+	index   *joinIndex
 	expires bool
 
 	probe   string // the argument of stored
@@ -50,6 +51,7 @@ func newJoin(k *keyed) *join {
 		m, err := backend.NewMap(&k.rows.Scope, name, reflect.TypeFor[string](), reflect.TypeFor[occurrences]())
 		j.stored[i], k.err = m, errors.Join(k.err, err)
 	}
+	j.index = newJoinIndex(&j.pairing, j)
 	j.collect = func(row, o any) bool {
 		j.found = append(j.found, storedRow{*row.(*string), *o.(*occurrences)})
 		return true
@@ -59,14 +61,29 @@ func newJoin(k *keyed) *join {
 
 func (j *join) ref(input int, row string) *occurrences {
 	j.probe = row
-	o, _ := j.stored[input].Ref(&j.probe)
+	o, isNew := j.stored[input].Ref(&j.probe)
+	if isNew {
+		j.index.add(input, row)
+	}
 	return o.(*occurrences)
 }
 
 func (j *join) remove(input int, row string) {
 	j.probe = row
 	j.stored[input].Delete(&j.probe)
+	j.index.remove(input, row)
 }
+
+func (j *join) count(input int) int { return j.stored[input].Len() }
+
+func (j *join) each(input int, f func(row string)) {
+	j.stored[input].Each(func(row, _ any) bool {
+		f(*row.(*string))
+		return true
+	})
+}
+
+func (j *join) dropDerived() { j.index.clearAll() }
 
 // all returns the rows of an input with the current key. They are valid until the next call.
 func (j *join) all(input int) []storedRow {
@@ -75,11 +92,24 @@ func (j *join) all(input int) []storedRow {
 	return j.found
 }
 
+// candidates is all for the other input, without most rows that an inequality rules out.
+func (j *join) candidates(input int, row string) []storedRow {
+	if !j.index.covers(1 - input) {
+		return j.all(1 - input)
+	}
+	j.found = j.found[:0]
+	for e := range j.index.candidates(input, row) {
+		j.probe = e.row()
+		j.found = append(j.found, storedRow{j.probe, *j.stored[1-input].Get(&j.probe).(*occurrences)})
+	}
+	return j.found
+}
+
 func (j *join) partners(input int, row string) []storedRow {
 	if j.op.Kind != logical.Inner && j.hasNullKey() {
 		return nil
 	}
-	candidates := j.all(1 - input)
+	candidates := j.candidates(input, row)
 	if j.condition == nil || len(candidates) == 0 {
 		return candidates
 	}
@@ -184,6 +214,11 @@ func (j *join) meet(input int, row string, op vector.Op, p storedRow, isFirstOrL
 // countPartner changes the number of partners of a stored row, and with it what the join emits of that row alone.
 func (j *join) countPartner(input int, s storedRow, change int64) {
 	after := s.Partners + change
+	if j.index.decisive {
+		if after = max(change, 0); after > 0 == (s.Partners > 0) {
+			return
+		}
+	}
 	j.ref(input, s.row).Partners = after
 	for i := int64(0); i < s.Count && (s.Partners == 0 || after == 0); i++ {
 		if !j.expires {
@@ -209,8 +244,10 @@ func (j *join) timer(int64) {
 }
 
 func (j *join) expire() bool {
-	j.stored[0].Clear()
-	j.stored[1].Clear()
+	for input, rows := range j.stored {
+		rows.Clear()
+		j.index.clear(input)
+	}
 	return true
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"reflect"
 	"slices"
-	"sort"
 	"sync/atomic"
 
 	"github.com/flink-go/flink-go/graph/operator"
@@ -340,7 +339,7 @@ func (k *keyed) arm(a *alarm, at int64) {
 	k.timers.Set(at)
 }
 
-// ready returns how many of some rows, which are sorted by time, the watermark has passed.
-func (k *keyed) ready(rows []entry) int {
-	return sort.Search(len(rows), func(i int) bool { return millis(rows[i].At) > k.watermark })
+// firstWaiting finds the first of some rows, which are sorted by time, that the watermark has not passed.
+func (k *keyed) firstWaiting(rows entryList) (place int, e entry, found bool) {
+	return rows.Find(func(e entry) bool { return millis(e.At) > k.watermark })
 }

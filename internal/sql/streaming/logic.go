@@ -50,6 +50,12 @@ type repeating interface{ repeat(op vector.Op) }
 // migrator is a logic whose state follows an edit of the query. It changes that of all keys in place.
 type migrator interface{ migrate(m *identity.Migration) }
 
+// deriver is a logic with state that only saves work, and that is valid only for the query that has computed it.
+type deriver interface {
+	// dropDerived removes that state of all keys.
+	dropDerived()
+}
+
 // reorderer is a migrator in whose state the order of rows depends on their columns.
 type reorderer interface{ reorder() }
 

@@ -175,7 +175,7 @@ func (l *rememberingLookup) row(_ int, r *keyedRow) {
 			l.dropUnmatched()
 		} else {
 			joined = (*rows)[i]
-			*rows = slices.Delete(*rows, i, i+1)
+			*rows = withoutElement(*rows, i)
 		}
 	} else {
 		joined.Row = strings.Clone(r.payload())

@@ -1,49 +1,46 @@
 package streaming
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/operator"
+	backend "github.com/flink-go/flink-go/internal/engine/state"
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
-	"github.com/flink-go/flink-go/internal/sql/expr"
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
-	"github.com/flink-go/flink-go/internal/sql/types"
+	"github.com/flink-go/flink-go/internal/sql/ordered"
+	"github.com/flink-go/flink-go/internal/sql/pattern"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
-// matcher is MATCH_RECOGNIZE. Its state is the rows from the earliest that can still begin a match, and it tries the
-// pattern on them again when the watermark has passed more.
+// matching is the state of one key of MATCH_RECOGNIZE. Release 98e56cd stored only Rows and Alarm, which is valid: the
+// automaton then looks at those rows again.
+type matching struct {
+	Rows  []entry // sorted, from the one at Run.First on
+	Tree  *entryTree
+	Alarm alarm
+	Run   pattern.Run
+	Hold  alarm // among the holds of the operator
+}
+
+// matcher is MATCH_RECOGNIZE. It implements pattern.Rows for the rows that the watermark has passed.
 type matcher struct {
 	*keyed
 	sorter
-	op       logical.Match
-	state    valueState[timeline]
-	define   []termExpr // by step of the pattern; without eval if any row fits
-	measures []termExpr
-	terms    *vector.Batch // of one row
-	pending  valueState[pendingMatches]
-	skipsRun bool // see ruledOut
+	*conditions
+	op        logical.Match
+	state     valueState[matching]
+	store     *ordered.Store[entry]
+	automaton *pattern.Automaton
+	measures  []termExpr
 
-	// Of the attempt in progress:
-	candidates []entry
-	complete   bool  // no further row can belong to it
-	ends       []int // by step so far: the candidate after its last
+	// While the automaton advances:
+	first, arrived int64                 // the positions of the first stored row, and after the last that has passed
+	latest, older  ordered.Cursor[entry] // for the row that it looks at, and for any other
 }
-
-type termExpr struct {
-	eval  evaluator
-	terms []int
-}
-
-type outcome uint8
-
-const (
-	failed outcome = iota
-	matched
-	undecided
-)
 
 // Match returns the operator of a logical.Match.
 func Match(n *logical.Node, op logical.Match) Keyed {
@@ -55,232 +52,164 @@ func Match(n *logical.Node, op logical.Match) Keyed {
 }
 
 func newMatcher(k *keyed) *matcher {
-	m := &matcher{keyed: k, op: k.node.Op.(logical.Match), state: newValue[timeline](k, "partial matches")}
-	compile := func(e *expr.Expr) termExpr {
-		if e == nil {
-			return termExpr{}
-		}
-		return termExpr{k.Compile(e), slices.Compact(slices.Sorted(slices.Values(logical.ColumnsOf(e))))}
+	op := k.node.Op.(logical.Match)
+	m := &matcher{
+		keyed: k, sorter: sorter{order: op.Order}, op: op,
+		state: newValue[matching](k, "partial matches"), store: newEntryStore(k, 0),
 	}
-	for _, s := range m.op.Pattern {
-		m.define = append(m.define, compile(m.op.Define[s.Variable]))
-	}
-	m.skipsRun = ignoresRunLength(m.op)
+	m.conditions = newConditions(k, op, func(row int64) string { return m.latest.At(int(row - m.first)).row() })
+	m.measures = mapped(op.Measures, m.compile)
+	// An attempt that has not begun must hold back the watermark, even if it will fail.
+	m.automaton = pattern.New(op.Pattern, m, pattern.Options{
+		Eager: k.timed || op.Skip == "NEXT", Disjoint: op.Skip == "PAST" && op.Within == 0,
+	})
 	if k.timed {
-		m.openHolds()
+		holds, err := backend.NewTimers(&k.rows.Scope, "holds")
+		k.holds, k.err = holds, errors.Join(k.err, err)
 	}
-	m.order, m.measures = m.op.Order, mapped(m.op.Measures, compile)
-	m.terms = vector.NewBatch(mapped(m.op.Terms, func(t logical.Term) types.Type {
-		if t.Aggregate != nil {
-			return t.Aggregate.Type
-		}
-		return k.node.Inputs[0].Columns[t.Column].Type
-	}))
 	return m
 }
+
+func (m *matcher) rowsOf(s *matching) entryList { return m.store.List(&s.Rows, &s.Tree) }
 
 func (m *matcher) row(_ int, r *keyedRow) {
 	key, t := m.keyOf(r.payload())
 	if t.Null || !m.op.AtEnd && m.dropsLate(millis(t.Int)) {
 		return
 	}
-	line, _ := m.state.ref()
+	s, _ := m.state.ref()
 	e := newEntry(t.Int, key, r.payload())
 	if m.op.AtEnd {
-		line.Rows = append(line.Rows, e)
-		m.arm(&line.Alarm, operator.MaxWatermark)
-	} else {
-		line.Rows = insertSorted(line.Rows, e, bySortKey)
-		m.arm(&line.Alarm, millis(t.Int))
+		s.Rows = append(s.Rows, e)
+		m.arm(&s.Alarm, operator.MaxWatermark)
+		return
 	}
+	place := m.rowsOf(s).Add(e, func(other entry) bool { return bySortKey(other, e) > 0 })
+	if int64(place) < s.Run.Next-s.Run.First { // the watermark starts anew after a restore
+		s.Run = pattern.Run{}
+	}
+	m.arm(&s.Alarm, millis(t.Int))
 }
 
 func (m *matcher) timer(int64) {
-	line, _ := m.state.ref()
-	line.Alarm = (alarm{})
+	s, _ := m.state.ref()
+	s.Alarm = alarm{}
 	if m.op.AtEnd {
-		slices.SortStableFunc(line.Rows, bySortKey)
+		slices.SortStableFunc(s.Rows, bySortKey)
 	}
-	for len(line.Rows) > 0 {
-		ready := m.ready(line.Rows)
-		deadline := m.attempt(line.Rows[0].At, line.Rows[:ready])
-		m.complete = m.watermark >= deadline
-		switch m.try(0, 0) {
-		case failed:
-			line.Rows = dropFirst(line.Rows, m.ruledOut())
-		case matched:
-			m.emitMatch()
-			line.Rows = dropFirst(line.Rows, m.skipped())
-		case undecided:
-			if ready < len(line.Rows) {
-				deadline = min(deadline, millis(line.Rows[ready].At))
-			}
-			rows := line.Rows[:ready]
-			m.arm(&line.Alarm, deadline)
-			if again := m.holdWatermark(rows); again < deadline {
-				line, _ = m.state.ref()
-				m.arm(&line.Alarm, again)
-			}
-			return
-		}
+	rows := m.rowsOf(s)
+	passed, next, waits := m.firstWaiting(rows)
+	m.first, m.arrived, m.latest, m.older = s.Run.First, s.Run.First+int64(passed), rows.Cursor(), rows.Cursor()
+	m.forgetRow()
+	switch err := m.automaton.Advance(&s.Run, m.arrived); {
+	case errors.Is(err, pattern.ErrTooManyThreads):
+		m.Op.Task.Fail(stream.Permanent(fmt.Errorf("MATCH_RECOGNIZE: %w: add WITHIN or limits to its quantifiers, "+
+			"or define the variables so that fewer of them fit one row", err)))
+	case err != nil:
+		m.Fail(err)
 	}
-	m.holdWatermark(nil)
-	m.state.Clear()
+	m.holdWatermark(s)
+	decided := int(s.Run.First - m.first)
+	if decided == rows.Len() {
+		rows.Clear()
+		m.state.Clear()
+		return
+	}
+	due := m.deadline(s.Run.First)
+	if waits {
+		due = min(due, millis(next.At))
+	}
+	rows.Delete(0, decided)
+	m.arm(&s.Alarm, due)
 }
 
-// attempt prepares a try on some rows, the first of which has a time. It returns the watermark at which that times out.
-func (m *matcher) attempt(start int64, rows []entry) (deadline int64) {
-	m.candidates, m.ends = rows, m.ends[:0]
+func (m *matcher) at(row int64) entry { return m.older.At(int(row - m.first)) }
+
+// deadline returns the watermark from which no further row can belong to a match that starts at a row.
+func (m *matcher) deadline(start int64) int64 {
 	if m.op.Within == 0 {
 		return operator.MaxWatermark
 	}
-	n, _ := slices.BinarySearchFunc(rows, entry{At: start + m.op.Within}, byTime)
-	m.candidates = rows[:n]
-	return millis(start + m.op.Within)
+	return millis(plus(m.at(start).At, m.op.Within))
 }
 
-// try matches the pattern from a step on with the candidates from next on. As in Flink, a greedy quantifier takes every
-// row that fits and gives none back.
-func (m *matcher) try(step, next int) outcome {
-	if step == len(m.op.Pattern) {
-		return matched
+// holdWatermark keeps the watermark before the matches of a key that wait, for earlier attempts or to become longer. An
+// attempt that still needs rows holds nothing back, because its match will be later.
+func (m *matcher) holdWatermark(s *matching) {
+	if m.holds == nil {
+		return
 	}
-	s := m.op.Pattern[step]
-	for count := 0; ; count, next = count+1, next+1 {
-		rest := func() outcome {
-			m.ends = append(m.ends[:step], next)
-			return m.try(step+1, next)
-		}
-		if count == s.Max {
-			return rest()
-		}
-		if count >= s.Min && s.Reluctant {
-			if o := rest(); o != failed {
-				return o
-			}
-		}
-		if next == len(m.candidates) && !m.complete {
-			return undecided
-		}
-		m.ends = append(m.ends[:step], next+1)
-		if next < len(m.candidates) && (m.define[step].eval == nil || m.evaluate(m.define[step]).IsTrue(0)) {
-			continue
-		}
-		if count >= s.Min && !s.Reluctant {
-			return rest()
-		}
-		return failed
+	if s.Hold.Set {
+		m.holds.Cancel(s.Hold.At)
+	}
+	s.Hold = alarm{}
+	if row, waits := m.automaton.EarliestEnd(&s.Run); waits {
+		s.Hold = alarm{millis(m.at(row).At), true}
+		m.holds.Set(s.Hold.At)
 	}
 }
 
-// ignoresRunLength reports whether a pattern begins with a greedy run without a limit, and nothing but its minimum
-// depends on where that run began.
-func ignoresRunLength(op logical.Match) bool {
-	if first := op.Pattern[0]; first.Max >= 0 || first.Reluctant || op.Within > 0 {
-		return false
+// Reaches implements pattern.Rows.
+func (m *matcher) Reaches(start, row int64) bool {
+	if row >= m.arrived {
+		return m.watermark < m.deadline(start)
 	}
-	looksBack := func(term int) bool {
-		t := op.Terms[term]
-		return t.Aggregate != nil || t.First || t.Offset > 0
-	}
-	for _, condition := range op.Define {
-		if !condition.Deterministic() || slices.ContainsFunc(logical.ColumnsOf(condition), looksBack) {
-			return false
+	return m.op.Within == 0 || m.latest.At(int(row-m.first)).At < plus(m.at(start).At, m.op.Within)
+}
+
+// Matched implements pattern.Rows.
+func (m *matcher) Matched(spans []pattern.Span) (next int64) {
+	keys := len(m.op.Keys)
+	vector.UnpackInto(m.out.Columns[:keys], m.keyed.key)
+	for i, e := range m.measures {
+		v, err := m.evaluate(e, func(t *term) (vector.Value, error) { return m.measure(t, spans), nil })
+		if err != nil {
+			m.Fail(err)
 		}
+		m.out.Columns[keys+i].Append(v.Get(0))
 	}
-	return true
+	m.endRow(vector.Insert)
+	switch m.op.Skip {
+	case "NEXT":
+		return spans[0].From + 1
+	case "PAST":
+		return spans[len(spans)-1].To
+	}
+	to := m.newTerm(logical.Term{Variable: m.op.SkipTo, First: m.op.Skip == "FIRST"})
+	next, found := to.find(spans)
+	if !found || next == spans[0].From {
+		m.Fail(fmt.Errorf("AFTER MATCH SKIP TO %s %s: that variable matched no row, or the first row of the match",
+			m.op.Skip, m.op.SkipTo))
+	}
+	return next
 }
 
-// ruledOut returns how many rows cannot begin a match, now that the attempt from the first has failed. With skipsRun,
-// an attempt from within its first run would end that run at the same row, and then fail in the same way.
-func (m *matcher) ruledOut() int {
-	if !m.skipsRun {
-		return 1
-	}
-	return max(min(m.ends[0], len(m.candidates)), 1)
-}
-
-// span returns the candidates that a step has taken, or none if it is not of a variable. "" is any variable.
-func (m *matcher) span(step int, variable string) (from, to int) {
-	if step > 0 {
-		from = m.ends[step-1]
-	}
-	if variable != "" && m.op.Pattern[step].Variable != variable {
-		return from, from
-	}
-	return from, m.ends[step]
-}
-
-// find returns the candidate at an offset from the first or last of a variable, or -1.
-func (m *matcher) find(variable string, first bool, offset int) int {
-	for i := range m.ends {
-		if !first {
-			i = len(m.ends) - 1 - i
-		}
-		switch from, to := m.span(i, variable); {
-		case offset >= to-from:
-			offset -= to - from
-		case first:
-			return from + offset
-		default:
-			return to - 1 - offset
-		}
-	}
-	return -1
-}
-
-func (m *matcher) term(t logical.Term) vector.Value {
+func (m *matcher) measure(t *term, spans []pattern.Span) vector.Value {
 	if t.Aggregate == nil {
-		if i := m.find(t.Variable, t.First, t.Offset); i >= 0 {
-			return valueAt(m.candidates[i].row(), t.Column)
+		if row, found := t.find(spans); found {
+			return valueAt(m.at(row).row(), t.Column)
 		}
 		return vector.Value{Null: true}
 	}
 	var a aggregate.Accumulator
-	for step := range m.ends {
-		from, to := m.span(step, t.Variable)
-		for _, e := range m.candidates[from:to] {
-			m.fields = split(m.fields, e.row())
+	for _, s := range spans {
+		for row := s.From; row < s.To && t.covers(s.Variable); row++ {
+			m.fields = split(m.fields, m.at(row).row())
 			t.Aggregate.Add(&a, m.fields, 1)
 		}
 	}
 	return m.result(t.Aggregate, &a)
 }
 
-func (m *matcher) evaluate(e termExpr) *vector.Vector {
-	m.terms.Reset()
-	for _, i := range e.terms {
-		m.terms.Columns[i].Append(m.term(m.op.Terms[i]))
-	}
-	m.terms.Len = 1
-	return e.eval(m.terms)
-}
-
-func (m *matcher) emitMatch() {
-	keys := len(m.op.Keys)
-	vector.UnpackInto(m.out.Columns[:keys], m.keyed.key)
-	for i, e := range m.measures {
-		m.out.Columns[keys+i].Append(m.evaluate(e).Get(0))
-	}
-	m.endRow(vector.Insert)
-}
-
-// skipped returns how many rows AFTER MATCH SKIP drops.
-func (m *matcher) skipped() int {
-	switch m.op.Skip {
-	case "NEXT":
-		return 1
-	case "PAST":
-		return m.ends[len(m.ends)-1]
-	}
-	i := m.find(m.op.SkipTo, m.op.Skip == "FIRST", 0)
-	if i <= 0 {
-		m.Fail(fmt.Errorf("AFTER MATCH SKIP TO %s %s: that variable matched no row, or the first row of the match",
-			m.op.Skip, m.op.SkipTo))
-	}
-	return i
+func (m *matcher) dropDerived() {
+	m.state.each(m.keyed, func(s *matching) {
+		s.Run = pattern.Run{}
+		if !m.op.AtEnd {
+			m.arm(&s.Alarm, millis(m.rowsOf(s).At(0).At))
+		}
+	})
 }
 
 func (m *matcher) migrate(migration *identity.Migration) {
-	m.state.each(m.keyed, func(line *timeline) { m.migrateSorted(migration, line.Rows, nil) })
+	m.state.each(m.keyed, func(s *matching) { m.migrateList(migration, m.rowsOf(s), nil) })
 }

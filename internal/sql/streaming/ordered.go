@@ -42,6 +42,38 @@ func findEntry(rows entryList, e entry) (i int, found bool) {
 	return i, ok && next.Packed == e.Packed
 }
 
+// addByTime adds an entry without a sort key after those with its time, and returns its place. Rows that indexAt is to
+// find are sorted among those instead.
+func addByTime(rows entryList, e entry, findable bool) int {
+	return rows.Add(e, func(other entry) bool { return other.At > e.At || findable && byTimeAndRow(other, e) > 0 })
+}
+
+// indexAt returns the place of a row with some time in a list that is sorted by time, or -1.
+func indexAt(rows entryList, at int64, row string) int {
+	wanted := entry{At: at, Packed: row}
+	if i, e, ok := rows.Find(func(e entry) bool { return byTimeAndRow(e, wanted) >= 0 }); ok && e == wanted {
+		return i
+	}
+	// Rows of one time can be in another order after an edit, and in the state of earlier releases.
+	i := rows.Search(func(e entry) bool { return e.At >= at })
+	for cursor := rows.Cursor(); i < rows.Len() && cursor.At(i).At == at; i++ {
+		if cursor.At(i) == wanted {
+			return i
+		}
+	}
+	return -1
+}
+
+// migrateRowsOf gives the rows of a list the columns that their input has now. An entry may lack a row.
+func migrateRowsOf(m *identity.Migration, input int, rows entryList) {
+	rows.Rewrite(func(e entry) entry {
+		if e.Packed != "" {
+			e.Packed = e.sortKey() + m.Row(input, e.row())
+		}
+		return e
+	})
+}
+
 // migrateList is migrateSorted for a list.
 func (s *sorter) migrateList(m *identity.Migration, rows entryList, position func(first vector.Value) int64) {
 	rows.Rewrite(func(e entry) entry {

@@ -23,6 +23,7 @@ type partition struct {
 	Accumulators    []aggregate.Accumulator
 	Rank, DenseRank int64
 	Alarm           alarm
+	Margin          int // see revisedOver
 }
 
 type over struct {
@@ -123,7 +124,7 @@ func (o *over) timer(int64) {
 		return
 	}
 	rows := o.rowsOf(p)
-	ready, next, waits := rows.Find(func(e entry) bool { return millis(e.At) > o.watermark })
+	ready, next, waits := o.firstWaiting(rows)
 	o.emitUpTo(p, ready)
 	if p.Emitted > ready { // the watermark starts anew after a restore
 		if waits = p.Emitted < rows.Len(); waits {

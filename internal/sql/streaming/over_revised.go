@@ -2,28 +2,75 @@ package streaming
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
+	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
-// revisedOver is OVER in an order other than time. It computes the results of a changed partition twice, for its rows
-// before and after the changes, and emits the difference. Only the rows are state. With a RankLimit, it computes only
-// the results up to that rank.
+// revisedOver is OVER in an order other than time. It computes results twice, for the rows before and after some
+// changes, and emits the difference. Three things spare it the whole partition:
+//
+//   - With a RankLimit, it computes only the results up to that rank.
+//   - If each result depends only on a few neighbors, it computes only those around a change.
+//   - Otherwise the partition keeps the accumulators of a row near its end, and the computation resumes there. That row
+//     is Margin rows from the end, which grows with the distance at which changes arrive.
 type revisedOver struct {
 	*over
 	changed []string            // keys, in the order of their first change
-	before  map[string][]string // their results then
+	before  map[string][]string // their results then, from the row at which the computation resumes
+
+	neighbors int // on each side of a row, that its results depend on; negative if those are not few
+	lead      int // the most rows after the current one that LEAD reads
+	resumes   bool
 }
+
+const (
+	// fewRows is the most rows of a partition that is always computed as a whole.
+	fewRows      = 64
+	maxNeighbors = 32
+)
 
 // RevisedOver returns that operator.
 func RevisedOver(n *logical.Node, op logical.Over) Keyed {
 	return newKeyed(n, [2][]int{op.Keys}, State{What: "all rows"}, func(k *keyed) *revisedOver {
-		return &revisedOver{over: newOver(k), before: map[string][]string{}}
+		o := &revisedOver{over: newOver(k), before: map[string][]string{}, neighbors: neighborsOf(op)}
+		o.resumes = o.neighbors < 0 && k.spec.RankLimit.Last == 0
+		for _, c := range op.Calls {
+			if c.Name == "LAG" {
+				o.lead = max(o.lead, int(-c.N))
+			}
+			if slices.Contains([]string{"NTILE", "CUME_DIST", "PERCENT_RANK"}, c.Name) { // they depend on all rows
+				o.resumes = false
+			}
+		}
+		return o
 	})
+}
+
+func neighborsOf(op logical.Over) int {
+	var before, after int64
+	isFloat := func(t types.Type) bool { return vector.ClassOf(t) == vector.Floats }
+	for _, c := range op.Calls {
+		switch {
+		case c.Name == "LAG":
+			before, after = min(before, -c.N), max(after, -c.N)
+		case !op.Frame.Rows || !aggregate.IsFunction(c.Name):
+			return -1
+		case c.Distinct || isFloat(c.Type) || slices.ContainsFunc(c.ArgTypes, isFloat):
+			return -1 // Rounding or order can depend on rows that have left the frame.
+		default:
+			before, after = min(before, op.Frame.Start), max(after, op.Frame.End)
+		}
+	}
+	if before < -maxNeighbors || after > maxNeighbors {
+		return -1
+	}
+	return int(max(-before, after))
 }
 
 // byKeyAndRow is a total order, so that results do not depend on the arrival of rows.
@@ -33,25 +80,59 @@ func (o *revisedOver) row(_ int, r *keyedRow) {
 	key, first := o.keyOf(r.payload())
 	e := newEntry(o.position(first), key, r.payload())
 	p, _ := o.state.ref()
-	o.willChange(p)
-	rows := o.rowsOf(p)
-	switch i, found := findEntry(rows, e); {
-	case !r.Op.Retracts():
-		rows.Insert(i, e)
-	case found:
-		rows.Delete(i, i+1)
-	default:
-		o.dropUnmatched()
+	rows, weight := o.rowsOf(p), int(r.Op.Weight())
+	i, found := o.find(rows, e)
+	change := func() {
+		switch {
+		case weight > 0:
+			rows.Insert(i, e)
+		case found:
+			rows.Delete(i, i+1)
+		default:
+			o.dropUnmatched()
+			weight = 0
+		}
+	}
+	if _, waits := o.before[o.keyed.key]; waits || o.neighbors < 0 || rows.Len() <= fewRows {
+		o.willChange(p, i)
+		change()
+		return
+	}
+	// The results at the edges lack neighbors, but in the same way before and after the change.
+	from, to := max(i-2*o.neighbors, 0), i+2*o.neighbors+1
+	before := o.allResults(&partition{Rows: slices.Collect(rows.Range(from, to))})
+	change()
+	o.emitDifference(before, o.allResults(&partition{Rows: slices.Collect(rows.Range(from, to+weight))}))
+}
+
+// find is findEntry that reads few sort keys if the first is an integer, which At has too.
+func (o *revisedOver) find(rows entryList, e entry) (i int, found bool) {
+	if vector.ClassOf(o.node.Inputs[0].Columns[o.order[0].Column].Type) != vector.Ints {
+		return findEntry(rows, e)
+	}
+	i, next, ok := rows.Find(func(other entry) bool { return byTimeAndRow(other, e) >= 0 })
+	return i, ok && next == e
+}
+
+// willChange remembers the results of the current partition that were last emitted, before a change at a place.
+func (o *revisedOver) willChange(p *partition, place int) {
+	p.Margin = max(p.Margin-1, 2*(o.rowsOf(p).Len()-place))
+	before, waits := o.before[o.keyed.key]
+	if skipped := p.Emitted; skipped > 0 && place <= max(p.To, skipped+o.lead) {
+		if p.rewind(); waits {
+			o.before[strings.Clone(o.keyed.key)] = append(o.allResults(p)[:skipped], before...)
+		}
+	}
+	if !waits {
+		changed := strings.Clone(o.keyed.key)
+		o.changed, o.before[changed] = append(o.changed, changed), o.results(p, 0)
 	}
 }
 
-// willChange remembers the results of the current partition that were last emitted.
-func (o *revisedOver) willChange(p *partition) {
-	if _, ok := o.before[o.keyed.key]; !ok {
-		changed := strings.Clone(o.keyed.key)
-		o.changed, o.before[changed] = append(o.changed, changed), o.results(p)
-	}
-}
+// rewind makes the computation begin at the first row.
+func (p *partition) rewind() { *p = partition{Rows: p.Rows, Tree: p.Tree, Margin: p.Margin} }
+
+func (o *revisedOver) dropDerived() { o.state.each(o.keyed, (*partition).rewind) }
 
 // withinLimit returns how many rows have a rank that is needed.
 func (o *revisedOver) withinLimit(rows entryList) (n int) {
@@ -76,36 +157,55 @@ func (o *revisedOver) emitChanges() {
 	for _, key := range o.changed {
 		o.setKey(key)
 		p, _ := o.state.ref()
-		before, now := o.before[key], o.results(p)
+		now := o.results(p, o.nextStart(p))
 		if o.rowsOf(p).Len() == 0 {
 			o.state.Clear()
 		}
-		surplus := map[string]int{} // how much more often a row is in the new results
-		for _, row := range now {
-			surplus[row]++
-		}
-		for _, row := range before {
-			if surplus[row] > 0 {
-				surplus[row]--
-			} else {
-				o.emitRow(vector.Delete, row)
-			}
-		}
-		for _, row := range now {
-			if surplus[row] > 0 {
-				surplus[row]--
-				o.emitRow(vector.Insert, row)
-			}
-		}
+		o.emitDifference(o.before[key], now)
 	}
 	clear(o.before)
 	o.changed = o.changed[:0]
 }
 
-// results returns the packed output for the sorted rows of a partition.
-func (o *revisedOver) results(stored *partition) (results []string) {
-	p := &partition{Rows: stored.Rows, Tree: stored.Tree}
-	p.Accumulators = make([]aggregate.Accumulator, len(o.op.Calls))
+// nextStart returns the row at which the next computation should resume. It is the first of its peers.
+func (o *revisedOver) nextStart(p *partition) int {
+	rows := o.rowsOf(p)
+	place := rows.Len() - fewRows - p.Margin - o.lead
+	if !o.resumes || place <= p.Emitted {
+		return 0
+	}
+	e := rows.At(place)
+	return rows.Search(func(other entry) bool { return bySortKey(other, e) >= 0 })
+}
+
+func (o *revisedOver) emitDifference(before, now []string) {
+	surplus := make(map[string]int, len(now)) // how much more often a row is in the new results
+	for _, row := range now {
+		surplus[row]++
+	}
+	for _, row := range before {
+		if surplus[row] > 0 {
+			surplus[row]--
+		} else {
+			o.emitRow(vector.Delete, row)
+		}
+	}
+	for _, row := range now {
+		if surplus[row] > 0 {
+			surplus[row]--
+			o.emitRow(vector.Insert, row)
+		}
+	}
+}
+
+func (o *revisedOver) allResults(p *partition) []string {
+	return o.results(&partition{Rows: p.Rows, Tree: p.Tree}, 0)
+}
+
+// results returns the packed output for the rows of a partition, from the one at which the computation resumes. If it
+// passes the row nextStart, the next computation resumes there.
+func (o *revisedOver) results(stored *partition, nextStart int) (results []string) {
+	p := o.clone(stored)
 	var packed []byte
 	o.advance(p, o.withinLimit(o.rowsOf(p)), func(row string, peersTo int) {
 		packed = append(packed[:0], row...)
@@ -113,8 +213,22 @@ func (o *revisedOver) results(stored *partition) (results []string) {
 			packed = vector.Pack(packed, vector.ClassOf(c.Type), o.value(p, i, peersTo))
 		}
 		results = append(results, string(packed))
+		if p.Emitted+1 == nextStart {
+			*stored = *o.clone(p)
+			stored.Emitted = nextStart
+		}
 	})
 	return results
+}
+
+// clone returns a partition with the same rows, and accumulators of its own.
+func (o *revisedOver) clone(p *partition) *partition {
+	clone := *p
+	clone.Accumulators = make([]aggregate.Accumulator, len(o.op.Calls))
+	for i := range p.Accumulators {
+		clone.Accumulators[i] = p.Accumulators[i].Clone()
+	}
+	return &clone
 }
 
 func (o *revisedOver) expire() bool {
@@ -130,7 +244,7 @@ func (o *revisedOver) migrate(m *identity.Migration) {
 func (o *revisedOver) reorder() {
 	o.state.each(o.keyed, func(p *partition) {
 		rows := o.rowsOf(p)
-		sortTies(rows, func() { o.willChange(p) })
+		sortTies(rows, func() { o.willChange(p, 0) })
 	})
 }
 
@@ -146,7 +260,7 @@ func (o *revisedOver) holds(_ int, row string) bool {
 
 func (o *revisedOver) repeat(op vector.Op) {
 	if p, _ := o.state.Get().(*partition); p != nil {
-		for _, row := range o.results(p) {
+		for _, row := range o.allResults(p) {
 			o.emitRow(op, row)
 		}
 	}

@@ -1,6 +1,7 @@
 package streaming
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -93,15 +94,33 @@ func (r *rank) drop() {
 	r.state.Clear()
 }
 
+// hint returns the At of an entry. Unless it is 0, it has the order of the first sort key, and comparing it saves the
+// cache miss of reading that key.
+func (r *rank) hint(first vector.Value) int64 {
+	switch {
+	case len(r.order) == 0 || first.Null:
+		return 0
+	case vector.ClassOf(r.node.Inputs[0].Columns[r.order[0].Column].Type) != vector.Ints:
+		return 0
+	case r.order[0].Descending:
+		return ^first.Int
+	default:
+		return first.Int
+	}
+}
+
 func (r *rank) row(_ int, in *keyedRow) {
 	if r.op.Last < r.op.First || r.op.Closing.Window != nil && r.dropsLate(r.closesAt(r.op.Closing)) {
 		return
 	}
 	row := in.payload()
 	key, first := r.keyOf(row)
-	probe := viewEntry(key)
+	probe, hint := viewEntry(key), r.hint(first)
 	// Rows that can be retracted have a total order, which does not depend on their arrival.
 	order := func(e entry) int {
+		if e.At != hint && e.At != 0 && hint != 0 {
+			return cmp.Compare(e.At, hint)
+		}
 		if c := bySortKey(e, probe); c != 0 || !r.retracted {
 			return c
 		}
@@ -159,10 +178,10 @@ func (r *rank) row(_ int, in *keyedRow) {
 		return
 	}
 	if full && r.op.Last == 1 {
-		rows.Set(0, newEntry(0, key, row))
+		rows.Set(0, newEntry(hint, key, row))
 		return
 	}
-	if rows.Insert(place, newEntry(0, key, row)); atOnce {
+	if rows.Insert(place, newEntry(hint, key, row)); atOnce {
 		r.emitAt(vector.Delete, rows, last)
 		r.emitAt(vector.Insert, rows, from)
 	}
@@ -273,7 +292,7 @@ func (r *rank) expire() bool {
 func (r *rank) migrate(m *identity.Migration) {
 	r.state.each(r.keyed, func(s *ranking) {
 		if len(s.Rows.Chunks) > 0 {
-			r.migrateList(m, r.rowsOf(s), nil)
+			r.migrateList(m, r.rowsOf(s), r.hint)
 		}
 	})
 }

@@ -2,12 +2,12 @@ package streaming
 
 import (
 	"slices"
-	"sort"
 
 	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
+	"github.com/flink-go/flink-go/internal/sql/ordered"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
@@ -24,7 +24,10 @@ func AggregateSessions(n *logical.Node, op logical.Aggregate, s Sessions) (Keyed
 	state := State{"accumulators per session", "until it closes"}
 	o := newKeyed(n, [2][]int{s.Keys}, state, func(k *keyed) *sessionAggregation {
 		k.holdBack = 1 // see newSessions
-		return &sessionAggregation{&aggregation{keyed: k, op: op}, s, newValue[sessionGroups](k, "session groups")}
+		return &sessionAggregation{
+			&aggregation{keyed: k, op: op}, s, newValue[sessionGroups](k, "session groups"),
+			newStore[sessionGroup](k, moreSessionsState),
+		}
 	})
 	o.Variant = identity.MergedSessions
 	return o, combining(n, s.Keys, func(u *Unit) operators.Operator { return newSessionCombiner(u, n, op, s) })
@@ -88,14 +91,23 @@ type sessionGroup struct {
 // sessionGroups is the state of one key of a sessionAggregation.
 type sessionGroups struct {
 	Open  []sessionGroup // in the order of time
+	Tree  *ordered.Tree[sessionGroup]
 	Alarm alarm
 }
+
+// moreSessionsState holds the nodes of long lists of sessions.
+const moreSessionsState = "more sessions"
 
 // sessionAggregation emits the result of a session when it is complete.
 type sessionAggregation struct {
 	*aggregation
 	plan     Sessions
 	sessions valueState[sessionGroups]
+	nodes    *ordered.Store[sessionGroup]
+}
+
+func (a *sessionAggregation) open(s *sessionGroups) ordered.List[sessionGroup] {
+	return a.nodes.List(&s.Open, &s.Tree)
 }
 
 // unpackExtreme reads the partial result of MIN or MAX of times.
@@ -109,57 +121,61 @@ func (a *sessionAggregation) row(_ int, r *keyedRow) {
 	first, rest := unpackExtreme(rest)
 	last, rest := unpackExtreme(rest)
 	s, isNew := a.sessions.ref()
-	end := last + a.plan.Window.Size
-	if (isNew || end < s.Open[0].First) && millis(end) <= a.watermark {
+	open, end := a.open(s), last+a.plan.Window.Size
+	if millis(end) <= a.watermark && (isNew || end < open.At(0).First) {
 		a.late.Late(rows, millis(end), a.watermark)
 		if isNew {
 			a.sessions.Clear()
 		}
 		return
 	}
-	g := a.sessionOf(s, first, last)
-	g.Rows += rows
+	place, session := a.sessionOf(open, first, last)
+	session.Group.Rows += rows
 	for i := range a.op.Calls {
-		rest = a.op.Calls[i].AddPartial(&g.Accumulators[i], rest)
+		rest = a.op.Calls[i].AddPartial(&session.Group.Accumulators[i], rest)
 	}
+	open.Set(place, session)
 	a.arm(&s.Alarm, millis(end))
 }
 
-// sessionOf returns the session that covers a range of times, for which it extends, merges or adds sessions.
-func (a *sessionAggregation) sessionOf(s *sessionGroups, first, last int64) *group {
+// sessionOf returns the session that covers a range of times, for which it extends, merges or adds sessions. The caller
+// must store it at its place.
+func (a *sessionAggregation) sessionOf(open ordered.List[sessionGroup], first, last int64) (int, sessionGroup) {
 	gap := a.plan.Window.Size
-	from := sort.Search(len(s.Open), func(i int) bool { return s.Open[i].Last+gap >= first })
-	if from == len(s.Open) || s.Open[from].First > last+gap {
+	from, merged, found := open.Find(func(s sessionGroup) bool { return s.Last+gap >= first })
+	if !found || merged.First > last+gap {
 		added := sessionGroup{first, last, group{Accumulators: make([]aggregate.Accumulator, len(a.op.Calls))}}
-		s.Open = slices.Insert(s.Open, from, added)
-		return &s.Open[from].Group
+		open.Insert(from, added)
+		return from, added
 	}
-	merged, to := &s.Open[from], from+1
-	for ; to < len(s.Open) && s.Open[to].First <= last+gap; to++ {
-		next := &s.Open[to]
+	to := from + 1
+	for ; to < open.Len() && open.At(to).First <= last+gap; to++ {
+		next := open.At(to)
 		merged.Last, merged.Group.Rows = next.Last, merged.Group.Rows+next.Group.Rows
 		for i := range a.op.Calls {
 			a.op.Calls[i].Merge(&merged.Group.Accumulators[i], &next.Group.Accumulators[i])
 		}
 	}
 	merged.First, merged.Last = min(merged.First, first), max(merged.Last, last)
-	s.Open = slices.Delete(s.Open, from+1, to)
-	return &merged.Group
+	open.Delete(from+1, to)
+	return from, merged
 }
 
 func (a *sessionAggregation) timer(int64) {
 	s, _ := a.sessions.ref()
 	s.Alarm = alarm{}
-	for i := range s.Open {
-		open := &s.Open[i]
-		end := open.Last + a.plan.Window.Size
+	open := a.open(s)
+	for cursor, i := open.Cursor(), 0; i < open.Len(); i++ {
+		session := cursor.At(i)
+		end := session.Last + a.plan.Window.Size
 		if millis(end) > a.watermark {
-			s.Open = slices.Delete(s.Open, 0, i)
+			open.Delete(0, i)
 			a.arm(&s.Alarm, millis(end))
 			return
 		}
-		a.emitSession(open.First, end, &open.Group)
+		a.emitSession(session.First, end, &session.Group)
 	}
+	open.Clear()
 	a.sessions.Clear()
 }
 
@@ -184,8 +200,9 @@ func (a *sessionAggregation) emitSession(start, end int64, g *group) {
 
 func (a *sessionAggregation) migrate(m *identity.Migration) {
 	a.sessions.each(a.keyed, func(s *sessionGroups) {
-		for i := range s.Open {
-			s.Open[i].Group.Accumulators = m.Accumulators(s.Open[i].Group.Accumulators)
-		}
+		a.open(s).Rewrite(func(session sessionGroup) sessionGroup {
+			session.Group.Accumulators = m.Accumulators(session.Group.Accumulators)
+			return session
+		})
 	})
 }

@@ -3,12 +3,11 @@ package streaming
 import (
 	"errors"
 	"reflect"
-	"slices"
-	"sort"
 
 	backend "github.com/flink-go/flink-go/internal/engine/state"
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
+	"github.com/flink-go/flink-go/internal/sql/ordered"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
@@ -17,15 +16,24 @@ const joinedRowsState = "joined rows"
 
 // history is the state of one key of a temporal join.
 type history struct {
-	Waiting  timeline // left rows
-	Versions []entry  // by time; one without a row is a deletion
-	Trimmed  bool     // earlier versions were dropped
+	Waiting  timeline   // left rows
+	Versions []entry    // by time; one without a row is a deletion
+	Tree     *entryTree // of Versions
+	Trimmed  bool       // earlier versions were dropped
+}
+
+// timeline is the rows of a key that wait for the watermark.
+type timeline struct {
+	Rows  []entry
+	Tree  *entryTree
+	Alarm alarm
 }
 
 // temporalJoin joins each left row with the version that was valid at its time.
 type temporalJoin struct {
 	pairing
-	state valueState[history]
+	state  valueState[history]
+	stores [2]*ordered.Store[entry]
 	// joined is nil unless left rows can be retracted. It has, by row, the version that each occurrence was joined with.
 	joined *backend.Map
 }
@@ -41,12 +49,17 @@ func TemporalJoin(n *logical.Node, op logical.Join) Keyed {
 
 func newTemporalJoin(k *keyed) *temporalJoin {
 	j := &temporalJoin{pairing: newPairing(k), state: newValue[history](k, "versions")}
+	j.stores = [2]*ordered.Store[entry]{newEntryStore(k, 0), newEntryStore(k, 1)}
 	if k.node.Inputs[0].Updating {
 		row, versions := reflect.TypeFor[string](), reflect.TypeFor[[]string]()
 		joined, err := backend.NewMap(&k.rows.Scope, joinedRowsState, row, versions)
 		j.joined, k.err = joined, errors.Join(k.err, err)
 	}
 	return j
+}
+
+func (j *temporalJoin) lists(h *history) (waiting, versions entryList) {
+	return j.stores[0].List(&h.Waiting.Rows, &h.Waiting.Tree), j.stores[1].List(&h.Versions, &h.Tree)
 }
 
 func (j *temporalJoin) row(input int, r *keyedRow) {
@@ -64,9 +77,10 @@ func (j *temporalJoin) row(input int, r *keyedRow) {
 		return
 	}
 	h, _ := j.state.ref()
+	waiting, versions := j.lists(h)
 	if input == 0 {
-		if !h.Trimmed || t >= h.Versions[0].At || !j.dropsLate(millis(t)) {
-			h.Waiting.Rows = insertSorted(h.Waiting.Rows, newEntry(t, nil, row), byTime)
+		if !h.Trimmed || millis(t) > j.watermark || t >= versions.At(0).At || !j.dropsLate(millis(t)) {
+			addByTime(waiting, newEntry(t, nil, row), j.joined != nil)
 			j.arm(&h.Waiting.Alarm, millis(t))
 		}
 		return
@@ -74,17 +88,19 @@ func (j *temporalJoin) row(input int, r *keyedRow) {
 	if r.Op == vector.Delete {
 		row = ""
 	}
-	h.Versions = insertSorted(h.Versions, newEntry(t, nil, row), byTime)
+	addByTime(versions, newEntry(t, nil, row), false)
 	if j.joined != nil { // an update of a left row may keep its old time
 		return
 	}
 	// Of the versions that the watermark has passed, only late rows can need another than the last.
-	outdated := j.ready(h.Versions) - 1
-	if len(h.Waiting.Rows) > 0 {
-		outdated = min(outdated, h.versionAt(h.Waiting.Rows[0].At))
+	passed, _, _ := j.firstWaiting(versions)
+	outdated := passed - 1
+	if outdated > 0 && waiting.Len() > 0 {
+		outdated = min(outdated, versionAt(versions, waiting.At(0).At))
 	}
 	if outdated > 0 {
-		h.Versions, h.Trimmed = dropFirst(h.Versions, outdated), true
+		versions.Delete(0, outdated)
+		h.Trimmed = true
 	}
 }
 
@@ -92,8 +108,9 @@ func (j *temporalJoin) row(input int, r *keyedRow) {
 func (j *temporalJoin) retract(at int64, row string) {
 	if j.state.Get() != nil {
 		h, _ := j.state.ref()
-		if i := indexAt(h.Waiting.Rows, at, row); i >= 0 {
-			h.Waiting.Rows = slices.Delete(h.Waiting.Rows, i, i+1)
+		waiting, _ := j.lists(h)
+		if i := indexAt(waiting, at, row); i >= 0 {
+			waiting.Delete(i, i+1)
 			return
 		}
 	}
@@ -103,7 +120,7 @@ func (j *temporalJoin) retract(at int64, row string) {
 	}
 	versions := j.versionsJoinedWith(row)
 	version := (*versions)[0]
-	if *versions = slices.Delete(*versions, 0, 1); len(*versions) == 0 {
+	if *versions = withoutElement(*versions, 0); len(*versions) == 0 {
 		j.joined.Delete(&row)
 	}
 	j.emit(vector.Delete, row, version)
@@ -124,28 +141,33 @@ func (j *temporalJoin) emit(op vector.Op, row, version string) {
 }
 
 // versionAt returns the index of the version that is valid at a time, or -1.
-func (h *history) versionAt(t int64) int {
-	return sort.Search(len(h.Versions), func(i int) bool { return h.Versions[i].At > t }) - 1
+func versionAt(versions entryList, t int64) int {
+	return versions.Search(func(e entry) bool { return e.At > t }) - 1
 }
 
 func (j *temporalJoin) timer(int64) {
 	h, _ := j.state.ref()
-	ready := j.ready(h.Waiting.Rows)
-	for _, e := range h.Waiting.Rows[:ready] {
-		version := ""
-		if i := h.versionAt(e.At); i >= 0 && h.Versions[i].row() != "" && j.holds(e.row(), h.Versions[i].row()) {
-			version = h.Versions[i].row()
+	waiting, versions := j.lists(h)
+	ready, next, waits := j.firstWaiting(waiting)
+	for rows, known, i := waiting.Cursor(), versions.Cursor(), 0; i < ready; i++ {
+		e, version := rows.At(i), ""
+		if valid := versionAt(versions, e.At); valid >= 0 {
+			version = known.At(valid).row()
+		}
+		if version != "" && !j.holds(e.row(), version) {
+			version = ""
 		}
 		j.emit(vector.Insert, e.row(), version)
 		if j.joined != nil {
-			versions := j.versionsJoinedWith(e.row())
-			*versions = append(*versions, version)
+			joined := j.versionsJoinedWith(e.row())
+			*joined = append(*joined, version)
 		}
 	}
-	switch h.Waiting = (timeline{Rows: dropFirst(h.Waiting.Rows, ready)}); {
-	case len(h.Waiting.Rows) > 0:
-		j.arm(&h.Waiting.Alarm, millis(h.Waiting.Rows[0].At))
-	case len(h.Versions) == 0:
+	waiting.Delete(0, ready)
+	switch h.Waiting.Alarm = (alarm{}); {
+	case waits:
+		j.arm(&h.Waiting.Alarm, millis(next.At))
+	case versions.Len() == 0:
 		j.state.Clear()
 	}
 }
@@ -162,11 +184,8 @@ func (j *temporalJoin) holds(row, version string) bool {
 
 func (j *temporalJoin) migrate(m *identity.Migration) {
 	j.state.each(j.keyed, func(h *history) {
-		migrateEntries(m, 0, h.Waiting.Rows)
-		for i, version := range h.Versions {
-			if version.row() != "" {
-				migrateEntries(m, 1, h.Versions[i:i+1])
-			}
-		}
+		waiting, versions := j.lists(h)
+		migrateRowsOf(m, 0, waiting)
+		migrateRowsOf(m, 1, versions)
 	})
 }

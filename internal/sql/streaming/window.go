@@ -6,6 +6,7 @@ import (
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
+	"github.com/flink-go/flink-go/internal/sql/ordered"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
@@ -77,17 +78,20 @@ func assignWindows(u *Unit, w logical.Window) step {
 	}
 }
 
-// timeline is the rows of a key that wait for the watermark.
-type timeline struct {
-	Rows  []entry
+// sessionRows is the state of one key of SESSION.
+type sessionRows struct {
+	Rows  []entry // by time
+	Tree  *entryTree
 	Alarm alarm
+	Known int // at least so many rows belong to the first session
 }
 
 // sessions emits the rows of a session with its bounds when it is complete.
 type sessions struct {
 	*keyed
 	op    logical.Window
-	state valueState[timeline]
+	state valueState[sessionRows]
+	store *ordered.Store[entry]
 }
 
 // FormSessions returns the operator of SESSION.
@@ -98,8 +102,10 @@ func FormSessions(n *logical.Node, op logical.Window) Keyed {
 func newSessions(k *keyed) *sessions {
 	// A row exactly at the end still joins a session, so it is complete only after its last millisecond.
 	k.holdBack = 1
-	return &sessions{k, k.node.Op.(logical.Window), newValue[timeline](k, "sessions")}
+	return &sessions{k, k.node.Op.(logical.Window), newValue[sessionRows](k, "sessions"), newEntryStore(k, 0)}
 }
+
+func (s *sessions) rowsOf(line *sessionRows) entryList { return s.store.List(&line.Rows, &line.Tree) }
 
 func (s *sessions) row(_ int, r *keyedRow) {
 	t := valueAt(r.payload(), s.op.Time)
@@ -111,8 +117,9 @@ func (s *sessions) row(_ int, r *keyedRow) {
 		return
 	}
 	line, isNew := s.state.ref()
-	end := t.Int + s.op.Size
-	if (isNew || end < line.Rows[0].At) && s.dropsLate(millis(end)) {
+	rows, end := s.rowsOf(line), t.Int+s.op.Size
+	isFirstSession := isNew || t.Int < rows.Last().At && end < rows.At(0).At
+	if isFirstSession && s.dropsLate(millis(end)) {
 		if isNew {
 			s.state.Clear()
 		}
@@ -124,7 +131,10 @@ func (s *sessions) row(_ int, r *keyedRow) {
 		s.arm(&line.Alarm, operator.MaxWatermark)
 		return
 	}
-	line.Rows = insertSorted(line.Rows, e, byTime)
+	if isFirstSession {
+		line.Known = 0
+	}
+	addByTime(rows, e, s.node.Inputs[0].Updating)
 	s.arm(&line.Alarm, millis(end))
 }
 
@@ -132,8 +142,10 @@ func (s *sessions) row(_ int, r *keyedRow) {
 func (s *sessions) retract(at int64, row string) {
 	if s.state.Get() != nil {
 		line, _ := s.state.ref()
-		if i := indexAt(line.Rows, at, row); i >= 0 {
-			line.Rows[i].Packed = ""
+		rows := s.rowsOf(line)
+		if i := indexAt(rows, at, row); i >= 0 {
+			rows.Delete(i, i+1)
+			addByTime(rows, entry{At: at}, true)
 			return
 		}
 	}
@@ -148,32 +160,37 @@ func (s *sessions) timer(int64) {
 	if s.Config.Batch {
 		slices.SortStableFunc(line.Rows, byTime)
 	}
-	for len(line.Rows) > 0 {
-		n, end := 1, line.Rows[0].At+s.op.Size
-		for ; n < len(line.Rows) && line.Rows[n].At <= end; n++ {
-			end = line.Rows[n].At + s.op.Size
+	rows := s.rowsOf(line)
+	cursor := rows.Cursor()
+	for from, to := 0, max(line.Known, 1); from < rows.Len(); from, to = to, to+1 {
+		end := cursor.At(to-1).At + s.op.Size
+		for ; to < rows.Len() && cursor.At(to).At <= end; to++ {
+			end = cursor.At(to).At + s.op.Size
 		}
 		if millis(end) > s.watermark {
+			rows.Delete(0, from)
+			line.Known = to - from
 			s.arm(&line.Alarm, millis(end))
 			return
 		}
-		bounds := [...]int64{localTime(line.Rows[0].At, s.op.Zone), localTime(end, s.op.Zone), end - millisecond}
+		bounds := [...]int64{localTime(cursor.At(from).At, s.op.Zone), localTime(end, s.op.Zone), end - millisecond}
 		width := len(s.out.Columns) - len(bounds)
-		for _, e := range line.Rows[:n] {
-			if e.row() == "" {
+		for i := from; i < to; i++ {
+			row := cursor.At(i).row()
+			if row == "" {
 				continue
 			}
-			vector.UnpackInto(s.out.Columns[:width], e.row())
+			vector.UnpackInto(s.out.Columns[:width], row)
 			for i, bound := range bounds {
 				s.out.Columns[width+i].AppendInt(bound)
 			}
 			s.endRow(vector.Insert)
 		}
-		line.Rows = dropFirst(line.Rows, n)
 	}
+	rows.Clear()
 	s.state.Clear()
 }
 
 func (s *sessions) migrate(m *identity.Migration) {
-	s.state.each(s.keyed, func(line *timeline) { migrateEntries(m, 0, line.Rows) })
+	s.state.each(s.keyed, func(line *sessionRows) { migrateRowsOf(m, 0, s.rowsOf(line)) })
 }

@@ -156,11 +156,12 @@ type Match struct {
 	Define      []Item
 }
 
-// PatternStep is a pattern variable with its quantifier.
+// PatternStep is a pattern variable or a group, with its quantifier.
 type PatternStep struct {
 	Pos       Pos
 	Variable  string
-	Min, Max  int // Max is negative if there is no limit
+	Group     [][]PatternStep // in place of Variable: alternatives, the preferred one first
+	Min, Max  int             // Max is negative if there is no limit
 	Reluctant bool
 }
 

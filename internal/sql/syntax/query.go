@@ -307,8 +307,10 @@ func (p *parser) match() *Match {
 			m.Skip, m.SkipTo = cmp.Or(p.acceptOne("FIRST", "LAST"), "LAST"), p.nameExpr()
 		}
 	}
-	for p.expect("PATTERN", "("); len(m.Pattern) == 0 || !p.accept(")"); {
-		m.Pattern = append(m.Pattern, p.patternStep())
+	p.expect("PATTERN")
+	m.Pattern = []PatternStep{p.patternPrimary(true)}
+	if alternatives := m.Pattern[0].Group; len(alternatives) == 1 {
+		m.Pattern = alternatives[0]
 	}
 	if p.accept("WITHIN") {
 		m.Within = p.sum()
@@ -324,12 +326,31 @@ func (p *parser) match() *Match {
 	return m
 }
 
+// patternPrimary reads a variable or a group, without its quantifier.
+func (p *parser) patternPrimary(isGroup bool) PatternStep {
+	s := PatternStep{Pos: p.pos(), Min: 1, Max: 1}
+	if !isGroup {
+		s.Variable = p.name()
+		return s
+	}
+	defer p.nest()()
+	for p.expect("("); s.Group == nil || p.accept("|"); {
+		steps := []PatternStep{p.patternStep()}
+		for !p.at("|") && !p.at(")") {
+			steps = append(steps, p.patternStep())
+		}
+		s.Group = append(s.Group, steps)
+	}
+	p.expect(")")
+	return s
+}
+
 func (p *parser) patternStep() PatternStep {
-	if p.at("(") || p.at("|") {
-		p.failAt(p.pos(), "a pattern is a sequence of variables with quantifiers: groups and | are not supported")
+	if p.at("PERMUTE", "(") {
+		p.failAt(p.pos(), "PERMUTE is not supported: write the orders as alternatives, such as (A B | B A)")
 	}
 	const most = 1 << 20
-	s := PatternStep{Pos: p.pos(), Variable: p.name(), Min: 1, Max: 1}
+	s := p.patternPrimary(p.at("("))
 	switch p.acceptOne("*", "+", "?", "{") {
 	case "":
 		return s
