@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/flink-go/flink-go/cmd/internal/engines"
+	_ "github.com/flink-go/flink-go/cmd/internal/sqlheap"
 	"github.com/flink-go/flink-go/internal/client/archives"
 	"github.com/flink-go/flink-go/internal/deploy"
 	"github.com/flink-go/flink-go/internal/deploy/launch"
