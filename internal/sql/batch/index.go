@@ -50,6 +50,14 @@ func (h *hasher) hash(b *vector.Batch) []uint64 {
 			for i, x := range v.Ints[:len(hashes)] {
 				hashes[i] = mix(hashes[i], uint64(x))
 			}
+		case v.Class == vector.Ints:
+			nulls := v.Nulls[:len(hashes)]
+			for i, x := range v.Ints[:len(hashes)] {
+				if nulls[i] {
+					x = nullWord
+				}
+				hashes[i] = mix(hashes[i], uint64(x))
+			}
 		case plain && v.Class >= vector.Strings:
 			for i, s := range v.Strs[:len(hashes)] {
 				hashes[i] = mix(hashes[i], stringWord(s))

@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"math"
+
 	"github.com/flink-go/flink-go/internal/sql/logical"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
@@ -12,7 +14,12 @@ type joinTable struct {
 	input  int
 	memory reservation
 
-	index   *index
+	// Either index or direct finds the first row of a key. direct is for one integer key of a small range. It has that
+	// row plus one at the key's distance from least, and ends with a zero for all other keys.
+	index  *index
+	direct []int32
+	least  int64
+
 	next    []int32 // by row: another with the same key, or -1; nil if all keys differ
 	matched []bool  // by row; nil if the join does not ask
 
@@ -20,6 +27,7 @@ type joinTable struct {
 	hasher
 	probed       *vector.Batch
 	probeMatched []bool
+	firsts       []int32
 	probeRows    []int32 // with buildRows, the pairs that have equal keys
 	buildRows    []int32
 }
@@ -40,6 +48,47 @@ func (t *joinTable) add(b *vector.Batch) bool {
 
 // seal indexes the rows.
 func (t *joinTable) seal() {
+	if !t.indexDirectly() {
+		t.indexByHash()
+	}
+	t.hasher.columns = t.join.op.Keys[1-t.input]
+	if t.join.emitsAlone(t.input) {
+		t.matched = make([]bool, t.len)
+	}
+}
+
+// indexDirectly reports whether the keys suit direct, and fills it then.
+func (t *joinTable) indexDirectly() bool {
+	const smallSpan = 1 << 17 // of keys, however few rows there are
+	keys := t.join.op.Keys[t.input]
+	if len(keys) != 1 || t.len == 0 || t.table.columns[keys[0]].Class != vector.Ints || t.join.op.NullSafe[0] {
+		return false
+	}
+	key, least, most := &t.table.columns[keys[0]], int64(math.MaxInt64), int64(math.MinInt64)
+	for row, x := range key.Ints {
+		if !key.IsNull(row) {
+			least, most = min(least, x), max(most, x)
+		}
+	}
+	span := uint64(most - least)
+	fits := span < 2*uint64(slotsFor(t.len)) || span < smallSpan && t.memory.resize(t.memory.bytes+4*int64(span))
+	if least > most || !fits {
+		return false
+	}
+	t.direct, t.least = make([]int32, span+2), least
+	for row, x := range key.Ints {
+		switch {
+		case key.IsNull(row):
+		case t.direct[x-least] == 0:
+			t.direct[x-least] = int32(row + 1)
+		default:
+			t.link(t.direct[x-least]-1, int32(row))
+		}
+	}
+	return true
+}
+
+func (t *joinTable) indexByHash() {
 	keys := t.join.op.Keys[t.input]
 	t.index = newIndex(t.table, keys)
 	t.index.reserve(t.len)
@@ -56,10 +105,20 @@ func (t *joinTable) seal() {
 			}
 		}
 	})
-	t.hasher.columns = t.join.op.Keys[1-t.input]
-	if t.join.emitsAlone(t.input) {
-		t.matched = make([]bool, t.len)
+}
+
+// find returns the first row with the key of each row of a batch, or -1.
+func (t *joinTable) find(b *vector.Batch) []int32 {
+	if t.direct == nil {
+		t.hash(b)
+		return t.index.find(&t.hasher)
 	}
+	t.keys, t.firsts = columnsAt(t.keys, b, t.hasher.columns), sized(t.firsts, b.Len)
+	firsts, direct, least := t.firsts, t.direct, t.least
+	for i, x := range t.keys[0].Ints[:len(firsts)] {
+		firsts[i] = direct[min(uint64(x-least), uint64(len(direct)-1))] - 1
+	}
+	return firsts
 }
 
 func (t *joinTable) link(first, row int32) {
@@ -81,13 +140,13 @@ func (t *joinTable) after(row int32) int32 {
 
 // probe emits the pairs of a batch of the other input, and returns which of its rows have a partner.
 func (t *joinTable) probe(b *vector.Batch) []bool {
-	t.hash(b)
-	firsts := t.index.find(&t.hasher)
+	firsts := t.find(b)
 	for k, v := range t.keys {
-		for i := 0; i < len(v.Nulls) && !t.join.op.NullSafe[k]; i++ {
-			if v.Nulls[i] {
-				firsts[i] = -1
-			}
+		if t.join.op.NullSafe[k] {
+			continue
+		}
+		for i, isNull := range v.Nulls {
+			firsts[i] |= -int32(bit(isNull))
 		}
 	}
 	t.probed, t.probeMatched = b, sized(t.probeMatched, b.Len)

@@ -184,17 +184,22 @@ func (c *column) equal(row int32, v *vector.Vector, i int) bool {
 
 // matches reports whether each value of v equals its row. A negative row matches anything.
 func (c *column) matches(v *vector.Vector, rows []int32) bool {
-	switch plain := len(c.Nulls) == 0 && len(v.Nulls) == 0; {
-	case plain && c.Class == vector.Ints:
+	for i := 0; i < len(rows) && len(c.Nulls)+len(v.Nulls) > 0; i++ {
+		if rows[i] >= 0 && c.IsNull(int(rows[i])) != v.IsNull(i) {
+			return false
+		}
+	}
+	switch {
+	case c.Class == vector.Ints:
 		values := v.Ints[:len(rows)]
 		for i, row := range rows {
-			if row >= 0 && c.Ints[row] != values[i] {
+			if row >= 0 && c.Ints[row] != values[i] && !v.IsNull(i) {
 				return false
 			}
 		}
-	case plain && c.Class >= vector.Strings:
+	case c.Class >= vector.Strings:
 		for i, row := range rows {
-			if row < 0 {
+			if row < 0 || v.IsNull(i) {
 				continue
 			}
 			// Codes of one byte are common keys, and this saves them a call.

@@ -278,12 +278,20 @@ func (j *junction) add(operand *guarded, b *vector.Batch) error {
 			decided[i] |= x ^ j.flip
 		}
 		return nil
+	case !dense:
+		if len(j.out.Nulls) == 0 {
+			j.out.Nulls = append(j.out.Nulls, make([]bool, len(decided))...)
+		}
+		unknown, nulls, flip := j.out.Nulls[:len(decided)], v.Nulls[:len(decided)], j.flip
+		for i, x := range v.Ints[:len(decided)] {
+			isNull := bit(nulls[i])
+			decided[i] |= (x ^ flip) & (isNull - 1)
+			unknown[i] = bit(unknown[i])|isNull != 0
+		}
+		return nil
 	}
 	for i, x := range v.Ints {
-		row := i
-		if dense {
-			row = int(j.open[i])
-		}
+		row := int(j.open[i])
 		if v.IsNull(i) {
 			setNull(&j.out, row)
 		} else {
