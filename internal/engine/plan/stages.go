@@ -16,6 +16,8 @@ type staging struct {
 	adaptive    *bool                 // nil: unless the user has chosen a parallelism
 	auto        graph.AutoParallelism // zero fields are not set
 
+	widest int // the parallelism of adaptive stages in the finished graph, or 0
+
 	parallelismChosen bool // by the user
 	oneMachine        bool // see ParallelismIsCores
 }
@@ -64,6 +66,10 @@ func (p *Plan) ParallelismIsCores() { p.staging.parallelismChosen, p.staging.one
 // RequireStages says that the job has operators that checkpoints cannot save, so nothing may turn checkpoints on.
 func (p *Plan) RequireStages() { p.staging.required, p.config.Checkpointing.Interval = true, -1 }
 
+// WidestStage returns the most subtasks that an operator without a parallelism of its own can get. It is valid once
+// the graph is finished.
+func (p *Plan) WidestStage() int { return max(p.config.Parallelism, p.staging.widest) }
+
 // stage applies the staging to the finished graph. Checkpoints, endless input and job pipelines all need every task to
 // run at once. So do savepoints that hold progress, which a job with a directory for them presumably wants,
 // unless it has turned checkpoints off.
@@ -99,4 +105,5 @@ func (p *Plan) stage(sg *graph.StreamGraph) {
 		Min: least, Max: cmp.Or(s.auto.Max, max(most, least)),
 		BytesPerTask: cmp.Or(s.auto.BytesPerTask, int64(conf.ExecutionBatchAvgDataVolumePerTask.Default)),
 	}
+	s.widest = sg.Config.AutoParallelism.Max
 }

@@ -36,8 +36,7 @@ func (b *builder) feeds(n *physical.Node) []feed {
 
 // Shuffle implements physical.Builder.
 func (b *builder) Shuffle(n *physical.Node, op physical.Shuffle) physical.Streams {
-	config := b.plan().Config() // the parallelism may still change
-	buckets := func() int { return 1 + min(len(op.Keys), 1)*(config.Parallelism-1) }
+	buckets := func() int { return 1 + min(len(op.Keys), 1)*(b.plan().WidestStage()-1) } // it may still change
 	name := "Exchange"
 	if op.Local != nil {
 		name = op.Local.Name
@@ -63,10 +62,11 @@ func (b *builder) Shuffle(n *physical.Node, op physical.Shuffle) physical.Stream
 	case len(op.Keys) == 0:
 		return physical.Streams{chunks.Ship(graph.Global, nil)}
 	}
+	// As with key groups, a stage that runs with fewer subtasks gives each the buckets of several.
 	byBucket := operator.Partition[batch.Chunk](func(parallelism, _ int) func(*batch.Chunk) int {
 		return func(c *batch.Chunk) int { return int(c.Bucket) * parallelism / buckets() }
 	})
-	return physical.Streams{chunks.Ship(graph.Custom, byBucket)}
+	return physical.Streams{chunks.Ship(graph.Hash, byBucket)}
 }
 
 type beforeExchange struct {
