@@ -63,7 +63,7 @@ var flinkSQLKeys = []keyGroup{
 		table.optimizer.dynamic-filtering.enabled table.optimizer.incremental-agg-enabled
 		table.optimizer.multi-join.enabled table.optimizer.multiple-input-enabled
 		table.optimizer.reuse-optimize-block-with-digest-enabled table.optimizer.reuse-sink-enabled
-		table.optimizer.reuse-source-enabled table.optimizer.reuse-sub-plan-enabled
+		table.optimizer.reuse-source-enabled
 		table.optimizer.runtime-filter.max-build-data-size table.optimizer.runtime-filter.min-filter-ratio
 		table.optimizer.runtime-filter.min-probe-data-size table.optimizer.skewed-join-optimization.*
 		table.optimizer.source.report-statistics-enabled table.optimizer.sql2rel.project-merge.enabled

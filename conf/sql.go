@@ -97,6 +97,10 @@ var (
 		Key: "table.optimizer.runtime-filter.enabled", Type: goBoolean(), Default: true,
 		Doc: "In batch mode, filter scans by the keys of a join (Flink: false)",
 	}
+	TableReuseSubPlans = Option[bool]{
+		Key: "table.optimizer.reuse-sub-plan-enabled", Type: goBoolean(), Default: true,
+		Doc: "In batch mode, compute subqueries once also if their filters or columns differ",
+	}
 )
 
 func sqlSection() section {
@@ -105,7 +109,7 @@ func sqlSection() section {
 		TableSourceIdleTimeout, TableCDCEventsDuplicate, TableStateTTL, TableAllTimeAttributes,
 		TableSinkNotNullEnforcer,
 		TableSinkTypeLengthEnforcer, TableSinkUpsertMaterialize, TableOnError, TableDeadLetterTable, TableOverflow,
-		TableBatchRows, TableJoinReorder, TableBroadcastThreshold, TableRuntimeFilter,
+		TableBatchRows, TableJoinReorder, TableBroadcastThreshold, TableRuntimeFilter, TableReuseSubPlans,
 	}}
 }
 
@@ -114,6 +118,7 @@ func sqlSection() section {
 var freeInEdits = []definition{
 	TableDMLSync, TableParallelism, TableSourceIdleTimeout, TableStateTTL, TableSinkNotNullEnforcer, TableOnError,
 	TableDeadLetterTable, TableOverflow, TableBatchRows, TableJoinReorder, TableBroadcastThreshold, TableRuntimeFilter,
+	TableReuseSubPlans,
 
 	TableLocalTimeZone, TableDynamicOptions, TableColumnExpansion, TableCDCEventsDuplicate, TableAllTimeAttributes,
 	TableSinkUpsertMaterialize,

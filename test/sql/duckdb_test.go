@@ -17,7 +17,14 @@ import (
 func TestGeneratedQueriesAgreeWithDuckDB(t *testing.T) {
 	var scenarios []*scenario
 	var input bytes.Buffer
-	for seed := *firstSeed; seed < *firstSeed+*seeds*3; seed++ {
+	var all []uint64
+	for i := range *seeds * 3 {
+		all = append(all, *firstSeed+i)
+	}
+	for i := range *seeds {
+		all = append(all, rewriteSeeds+*firstSeed+i)
+	}
+	for _, seed := range all {
 		s, tables := newScenario(seed), map[string][]map[string]any{}
 		for _, name := range tableNames {
 			tables[name] = []map[string]any{}
@@ -40,14 +47,18 @@ func TestGeneratedQueriesAgreeWithDuckDB(t *testing.T) {
 	for i, s := range scenarios {
 		var rows []row
 		must(t, answers.Decode(&rows))
-		t.Run(fmt.Sprint(*firstSeed+uint64(i)), func(t *testing.T) {
+		t.Run(fmt.Sprint(all[i]), func(t *testing.T) {
 			var want []string
 			for _, r := range rows {
 				want = append(want, r.String())
 			}
 			slices.Sort(want)
 			t.Log(s.query())
-			sameRows(t, "against DuckDB", s.run(t, s.one("batch", "streaming")), want)
+			if all[i] >= rewriteSeeds {
+				sameRows(t, "against DuckDB", s.runOnParquet(t), want)
+			} else {
+				sameRows(t, "against DuckDB", s.run(t, s.one("batch", "streaming")), want)
+			}
 		})
 	}
 }

@@ -37,7 +37,12 @@ type scenario struct {
 
 func newScenario(seed uint64) *scenario {
 	s := &scenario{generator: &generator{Rand: rand.New(rand.NewPCG(seed, 0))}}
-	s.text, s.events, s.remaining = s.relation(s.IntN(3)), map[string][]event{}, map[string][]event{}
+	if seed < rewriteSeeds {
+		s.text = s.relation(s.IntN(3))
+	} else {
+		s.text = s.rewritable(seed)
+	}
+	s.events, s.remaining = map[string][]event{}, map[string][]event{}
 	for _, name := range tableNames {
 		s.events[name], s.remaining[name] = s.table(name)
 	}
@@ -141,6 +146,14 @@ func (s *scenario) runSpilling(t *testing.T) []string {
 // runOnParquet returns the result in batch mode from tables whose scans can skip partitions, row groups and rows.
 func (s *scenario) runOnParquet(t *testing.T) []string {
 	t.Helper()
+	output, err := execute(t, s.parquetTables(t)+s.query())
+	must(t, err)
+	return finalRows(t, output)
+}
+
+// parquetTables writes the tables, and returns the statements that come before a query of them.
+func (s *scenario) parquetTables(t *testing.T) string {
+	t.Helper()
 	const batch = "SET 'execution.runtime-mode' = 'batch';"
 	var ddl, inserts string
 	for _, name := range tableNames {
@@ -153,9 +166,7 @@ func (s *scenario) runOnParquet(t *testing.T) []string {
 	sources := strings.ReplaceAll(s.files(t, false), "CREATE TABLE ", "CREATE TABLE json_")
 	_, err := execute(t, batch+sources+ddl+"EXECUTE STATEMENT SET BEGIN "+inserts+" END")
 	must(t, err)
-	output, err := execute(t, fmt.Sprintf("%s SET 'parallelism.default' = '%d';", batch, 1+s.IntN(2))+ddl+s.query())
-	must(t, err)
-	return finalRows(t, output)
+	return fmt.Sprintf("%s SET 'parallelism.default' = '%d';", batch, 1+s.IntN(2)) + ddl
 }
 
 var resultColumns = []types.Field{{Type: types.Of(types.Int)}, {Type: types.Of(types.Int)}, {Type: types.String()}}

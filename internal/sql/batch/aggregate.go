@@ -175,8 +175,11 @@ type LocalAggregate struct {
 	op     logical.Aggregate
 	groups *groups
 	bypass bypass // rows pass as groups of their own
+	// chained says that its consumer may keep the strings of the keys, which an exchange would copy.
+	chained bool
 
 	all       counting
+	merged    []vector.Vector
 	out, view vector.Batch
 }
 
@@ -187,6 +190,14 @@ func NewLocalAggregate(task *Task, n *logical.Node) *LocalAggregate {
 		task: task, node: n, op: op, groups: newGroups(task, n.Inputs[0].Types(), op.Keys, op.Calls),
 		out: *vector.NewBatch(PartialTypes(n)),
 	}
+}
+
+// NewPartialAggregate returns the operator of a logical.Partial.
+func NewPartialAggregate(task *Task, n *logical.Node) *LocalAggregate {
+	op := n.Op.(logical.Partial)
+	a := NewLocalAggregate(task, n.Inputs[0].Aggregate(op.Keys, op.Calls...))
+	a.chained = true
+	return a
 }
 
 // Add implements Operator.
@@ -217,7 +228,15 @@ func (a *LocalAggregate) Add(b *vector.Batch) {
 
 func (a *LocalAggregate) accumulate(b *vector.Batch, groups []int32, spare int) {
 	for _, accumulators := range a.groups.accumulators {
-		accumulators.add(b, groups, spare)
+		if a.op.Merges {
+			a.merged = a.merged[:0]
+			for _, arg := range accumulators.call.Args {
+				a.merged = append(a.merged, b.Columns[arg])
+			}
+			accumulators.Merge(groups, a.merged)
+		} else {
+			accumulators.add(b, groups, spare)
+		}
 	}
 }
 
@@ -236,7 +255,10 @@ func (a *LocalAggregate) flush() {
 		a.partials(int(rows[0]), int(rows[0])+len(rows))
 		a.task.Emit(&a.out)
 	})
-	g.reset() // the exchange has copied the strings
+	for i := 0; i < len(g.keys.columns) && a.chained; i++ {
+		g.keys.columns[i].text = nil
+	}
+	g.reset()
 }
 
 // Finish implements Operator.

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -19,7 +20,22 @@ func (t *Table) bounds() []Bound {
 // excludes reports whether all values from low to high are outside b. NULL is no limit.
 func (b *Bound) excludes(c vector.Class, low, high vector.Value) bool {
 	below := func(x, y vector.Value) bool { return !x.Null && !y.Null && vector.Compare(c, x, y) < 0 }
-	return c != vector.Floats && c != vector.Nested && (below(high, b.Min) || below(b.Max, low))
+	return c != vector.Floats && c != vector.Nested && (below(high, b.Min) || below(b.Max, low)) ||
+		b.Test != nil && !low.Null && !high.Null && b.rejectsAll(low.Int, high.Int)
+}
+
+// rejectsAll reports whether a range is short, and Test keeps none of its values.
+func (b *Bound) rejectsAll(low, high int64) bool {
+	const maxTested = 4096
+	if low > high || uint64(high-low) >= maxTested {
+		return false
+	}
+	values, keep := make([]int64, high-low+1), make([]bool, high-low+1)
+	for i := range values {
+		values[i], keep[i] = low+int64(i), true
+	}
+	b.Test(values, keep)
+	return !slices.Contains(keep, true)
 }
 
 // prunedSource returns the options of a source that leaves out the partitions outside the bounds, and the files that
@@ -41,15 +57,14 @@ func (f *filesystem) wantsPartition(location string) bool {
 	})
 }
 
-// boundsCost orders columns: ranges are cheaper than tests, and columns without bounds come last.
+// boundsCost orders columns by the rows that their bounds are expected to keep. Those without bounds come last.
 func boundsCost(bounds []Bound) int {
-	switch {
-	case len(bounds) == 0:
-		return 2
-	case slices.ContainsFunc(bounds, func(b Bound) bool { return b.Test != nil }):
-		return 1
+	const unknownShare, scale = 0.25, 1e6
+	share := 2.0
+	for _, b := range bounds {
+		share = min(share, cmp.Or(b.Share, unknownShare))
 	}
-	return 0
+	return int(share * scale)
 }
 
 // selector has the memory to apply bounds to a vector of the class Ints or Floats.

@@ -77,6 +77,8 @@ type Bound struct {
 	KeepsNulls bool         // the rows with NULL are wanted
 	// Test, if it is set, clears keep[i] for further values that are not wanted. It is for columns of the class Ints.
 	Test func(values []int64, keep []bool)
+	// Share is that of the rows which are expected within the bound, or 0 if it is unknown.
+	Share float64
 }
 
 // Stats are estimates of what a table holds.

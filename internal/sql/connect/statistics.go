@@ -105,17 +105,24 @@ func (s *sample) addParquet(f io.ReaderAt, size int64) (err error) {
 		for k := 0; k < len(groups) && reader != nil; k++ {
 			chunk := stored.Statistics(&groups[k], column)
 			low, high := reader.Limits(chunk)
-			s.columns[i].add(vector.ClassOf(c.Type), low, high, chunk)
+			s.columns[i].add(vector.ClassOf(c.Type), low, high, chunk, groups[k].NumRows)
 		}
 	}
 	return nil
 }
 
-// add takes the largest count of distinct values in a row group for that of the table. Writers count them only while
-// they are few.
-func (c *columnSample) add(class vector.Class, low, high vector.Value, chunk parquetfile.Statistics) {
+// add assumes that a row group has the same distinct values as the others if it repeats them often, unless they lie
+// beyond those. Writers count them only while they are few.
+func (c *columnSample) add(class vector.Class, low, high vector.Value, chunk parquetfile.Statistics, rows int64) {
+	const often = 64
 	c.Nulls += chunk.Nulls
 	if chunk.Distinct > 0 {
+		order := func(a, b vector.Value) int { return vector.Compare(class, a, b) }
+		beyond := c.limited > 0 && !low.Null &&
+			(order(low, c.Max) >= 0 && order(high, c.Max) > 0 || order(high, c.Min) <= 0 && order(low, c.Min) < 0)
+		if beyond || chunk.Distinct*often > rows {
+			c.Distinct += chunk.Distinct
+		}
 		c.Distinct = max(c.Distinct, chunk.Distinct)
 		c.counted++
 	}

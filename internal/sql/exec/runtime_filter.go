@@ -18,7 +18,8 @@ func (b *builder) RuntimeFilter(n *physical.Node, op physical.RuntimeFilter) phy
 	}
 	probe, keys := b.feeds(n.Inputs[0]), b.feeds(op.Values)[0]
 	return b.consume(streaming.Label(n.Rows), probe, &keys, func(t *batch.Task) batch.Operator {
-		return &boundingFilter{RuntimeFilter: batch.NewRuntimeFilter(t, n.Rows), stored: op.Stored, shared: shared}
+		filter := batch.NewRuntimeFilter(t, n.Rows)
+		return &boundingFilter{RuntimeFilter: filter, stored: op.Stored, share: op.Share, shared: shared}
 	})
 }
 
@@ -42,6 +43,7 @@ func currentBounds(late []*lateBounds) (all []connect.Bound) {
 type boundingFilter struct {
 	*batch.RuntimeFilter
 	stored    []int
+	share     float64
 	shared    *lateBounds
 	published bool
 }
@@ -54,6 +56,9 @@ func (f *boundingFilter) FinishBuild() {
 			bounds = append(bounds, connect.Bound{
 				Column: column, Min: vector.Value{Int: r.Min}, Max: vector.Value{Int: r.Max}, Test: f.Test(),
 			})
+			if len(f.stored) == 1 { // of several keys, only the ranges are tested
+				bounds[0].Share = f.share
+			}
 		}
 	}
 	f.shared.mu.Lock()

@@ -14,6 +14,8 @@ type Aggregate struct {
 	Calls   []aggregate.Call
 	Closing Closing
 	TTL     TTL
+	// Merges says that the Args of each call are the columns of its accumulator, which a Partial has emitted.
+	Merges bool
 }
 
 // TTL is what the hint STATE_TTL says about the state of one input: a positive time, Forever, or 0 without a hint.
@@ -42,6 +44,9 @@ func (n *Node) Aggregate(keys []int, calls ...aggregate.Call) *Node {
 func (op Aggregate) kind() string { return op.Closing.kind("Aggregate", "GroupAggregate") }
 
 func (op Aggregate) describe(_ *Node, d describer) string {
+	if op.Merges {
+		return words(list(op.Calls, func(c aggregate.Call) string { return c.Name }), "of partial results", d.keys(op.Keys))
+	}
 	return words(list(op.Calls, d.call), d.keys(op.Keys))
 }
 

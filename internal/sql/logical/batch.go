@@ -12,33 +12,95 @@ import (
 
 // Costs guide the plans of batch mode.
 type Costs struct {
-	// Statistics may be nil. It must give the same answers in every process that plans the job.
+	// Statistics must give the same answers in every process that plans the job. If the job may take checkpoints, it
+	// is nil, and the plan gets none of the rewrites that earlier releases lacked, because those move state.
 	Statistics  func(*connect.Table) (Statistics, bool)
 	Parallelism int
 	// BroadcastBytes is the largest build side of a join that every subtask may get.
 	BroadcastBytes          int64
 	Reorder, RuntimeFilters bool
+	// Share lets subplans that differ run as one. Then a row that fails for one of them is lost for all.
+	Share bool
 }
 
+// maxSharedSize bounds the Size of a plan with fused subplans, each of which counts once for each reader.
+const maxSharedSize = 1 << 17
+
 func optimizeBatch(n *Node, costs Costs) (*Node, error) {
-	e := &estimator{costs.Statistics, map[*Node]estimate{}}
-	n = pushDown(rewrite(n, withoutDomainJoin), nil)
-	if costs.Reorder {
-		n = e.reorder(n)
+	o := batchOptimizer{
+		distributor: distributor{&estimator{costs.Statistics, map[*Node]estimate{}}, costs},
+		rewrites:    costs.Statistics != nil && onlyInserts(n),
+		finished:    map[*Node]*Node{}, scans: map[scanKey]*Source{},
 	}
-	n = rewrite(rewrite(n, splitDistinct), numberBySorting)
-	if costs.Statistics != nil { // else the job may have checkpoints, which describe the columns of its scans
-		n = rewrite(prune(n, Range(0, len(n.Columns))), flattenFields)
+	if !o.rewrites {
+		return o.finish(pushDown(rewrite(n, withoutDomainJoin), nil))
 	}
-	n, err := deriver{batch: true}.derive(prune(n, Range(0, len(n.Columns))))
+	all := Range(0, len(n.Columns))
+	simplified := func(n *Node) *Node {
+		n = pushDown(rewrite(rewrite(n, withoutDomainJoin), factorConditions), nil)
+		return prune(rewrite(rewrite(n, dropEmptyBranches), dropRepeatedDistinct), all)
+	}
+	if !costs.Share {
+		return o.finish(simplified(n))
+	}
+	shared := simplified(totalsFromGroups(n))
+	changed := o.share(shared)
+	plan, err := o.finish(shared)
+	if err == nil && changed && Size(plan, maxSharedSize, false) > maxSharedSize {
+		return o.finish(simplified(n))
+	}
+	return plan, err
+}
+
+// onlyInserts reports whether no row of a batch plan is ever updated, or has versions.
+func onlyInserts(n *Node) bool {
+	scan, scans := n.Op.(Scan)
+	j, _ := n.Op.(Join)
+	return (!scans || scan.Source.Changes == connect.InsertOnly) && (!j.Temporal || j.Lookup) &&
+		!slices.ContainsFunc(n.Inputs, func(in *Node) bool { return !onlyInserts(in) })
+}
+
+// batchOptimizer optimizes a statement and the plans that it shares.
+type batchOptimizer struct {
+	distributor
+	rewrites bool
+	finished map[*Node]*Node // by shared plan
+	scans    map[scanKey]*Source
+}
+
+// finish completes a plan whose conditions are pushed down.
+func (o *batchOptimizer) finish(n *Node) (_ *Node, err error) {
+	n = rewrite(n, func(n *Node) *Node {
+		op, ok := n.Op.(reuse)
+		if !ok || err != nil {
+			return n
+		}
+		if o.finished[op.Plan] == nil {
+			o.finished[op.Plan], err = o.finish(op.Plan)
+		}
+		return n.with(reuse{o.finished[op.Plan]})
+	})
 	if err != nil {
 		return nil, err
 	}
+	if o.Reorder {
+		n = o.reorder(n)
+	}
+	if o.rewrites {
+		n = rewrite(n, o.aggregateEarly)
+	}
+	n = rewrite(rewrite(n, splitDistinct), numberBySorting)
+	if o.Statistics != nil {
+		n = rewrite(prune(n, Range(0, len(n.Columns))), flattenFields)
+	}
+	if n, err = (deriver{batch: true}).derive(prune(n, Range(0, len(n.Columns)))); err != nil {
+		return nil, err
+	}
 	// The nodes are now a tree of their own, which the last steps change in place.
-	d := distributor{e, costs}
-	d.chooseBuildSides(n)
-	d.placeFilters(n, nil)
-	pruneScans(n, wholeRows(n), map[scanKey]*Source{})
+	o.chooseBuildSides(n)
+	o.placeFilters(n, nil)
+	pruneScans(n, wholeRows(n), o.scans)
+	expandReuses(n)
 	return n, nil
 }
 
@@ -229,7 +291,7 @@ func (x *expansion) node() *Node {
 			if c.row == row {
 				return c.value
 			}
-			return expr.Literal(c.value.Type, vector.Value{Null: true})
+			return nullOf(c.value.Type)
 		}))
 	})
 	all := x.in.Project(slices.Concat(x.shared, mapped(x.own, func(c ownColumn) *expr.Expr { return c.value })))

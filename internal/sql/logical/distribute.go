@@ -60,6 +60,10 @@ type pendingFilter struct {
 	failing bool
 	// savesExchange says that the rows of the scan go through an exchange before they reach the join.
 	savesExchange bool
+	// buildShare is that of the build side's rows which other runtime filters leave.
+	buildShare float64
+	// narrows has the buildShare of each join whose build side the filter has entered.
+	narrows []*float64
 }
 
 // placeFilters puts filters, whose Keys are columns of n, above the scans that these columns come from.
@@ -83,15 +87,24 @@ func (d distributor) placeFilters(n *Node, filters []pendingFilter) {
 			}
 			return op.Exprs[c].Index
 		}, op.Exprs...))
-	case Aggregate:
-		custom := slices.ContainsFunc(op.Calls, func(c aggregate.Call) bool { return !c.HasColumn() })
-		filters, _ = partition(filters, func(f pendingFilter) bool { return !f.failing && !custom })
-		d.placeFilters(n.Inputs[0], beforeExchange(passing(filters, func(c int) int {
-			if c >= len(op.Keys) {
+	case Expand:
+		d.placeFilters(n.Inputs[0], passing(filters, func(c int) int {
+			differs := func(row []*expr.Expr) bool { return row[c].Kind != expr.KindColumn || !row[c].Equal(op.Rows[0][c]) }
+			if slices.ContainsFunc(op.Rows, differs) {
 				return -1
 			}
-			return op.Keys[c]
-		})))
+			return op.Rows[0][c].Index
+		}, slices.Concat(op.Rows...)...))
+	case Aggregate:
+		d.placeGroupFilters(n, filters, op.Calls, op.Keys, Range(0, len(op.Keys)))
+	case Partial:
+		d.placeGroupFilters(n, filters, op.Calls, op.Keys, Range(0, len(op.Keys)))
+	case Over:
+		calls, _ := partition(mapped(op.Calls, func(c OverCall) aggregate.Call { return c.Call }),
+			func(c aggregate.Call) bool { return c.IsResolved() })
+		d.placeGroupFilters(n, filters, calls, op.Keys, op.Keys)
+	case Rank:
+		d.placeGroupFilters(n, filters, nil, op.Keys, op.Keys)
 	case Join:
 		d.placeJoinFilters(n, op, filters)
 	case Union:
@@ -103,6 +116,18 @@ func (d distributor) placeFilters(n *Node, filters []pendingFilter) {
 			d.placeFilters(in, nil)
 		}
 	}
+}
+
+// placeGroupFilters passes on the filters of an operator's keys, which are the columns at of its output.
+func (d distributor) placeGroupFilters(n *Node, filters []pendingFilter, calls []aggregate.Call, keys, at []int) {
+	custom := slices.ContainsFunc(calls, func(c aggregate.Call) bool { return !c.HasColumn() })
+	filters, _ = partition(filters, func(f pendingFilter) bool { return !f.failing && !custom })
+	d.placeFilters(n.Inputs[0], beforeExchange(passing(filters, func(c int) int {
+		if i := slices.Index(at, c); i >= 0 {
+			return keys[i]
+		}
+		return -1
+	})))
 }
 
 // passing returns the filters for an input of an operator that evaluates some expressions. origin returns the column of
@@ -139,8 +164,8 @@ func rejectsValues(e *expr.Expr) bool {
 }
 
 func (d distributor) placeJoinFilters(n *Node, j Join, filters []pendingFilter) {
-	width := len(n.Inputs[0].Columns)
-	for input, in := range n.Inputs {
+	width, build, buildShare := len(n.Inputs[0].Columns), j.BuildSide(), 1.0
+	for _, input := range []int{build, 1 - build} {
 		var below []pendingFilter
 		if j.Closing.AtEnd && !j.Kind.Pads(1-input) {
 			below = passing(filters, func(c int) int {
@@ -158,17 +183,28 @@ func (d distributor) placeJoinFilters(n *Node, j Join, filters []pendingFilter) 
 				}
 				return -1
 			}, j.Condition)
+		} else if j.Closing.AtEnd && !j.Kind.Pads(input) {
+			// The rows that lose their partners by this are padded, but the filter's own join drops them anyway.
+			safe, _ := partition(filters, func(f pendingFilter) bool { return !f.failing })
+			below = passing(safe, func(c int) int {
+				if key := slices.Index(j.Keys[1-input], c-(1-input)*width); key >= 0 {
+					return j.Keys[input][key]
+				}
+				return -1
+			}, j.Condition)
 		}
-		build := j.BuildSide()
+		for i := 0; i < len(below) && input == build; i++ {
+			below[i].narrows = append(slices.Clip(below[i].narrows), &buildShare)
+		}
 		if d.RuntimeFilters && j.Closing.AtEnd && input != build && !j.Kind.Pads(input) && len(j.NullSafe) > 0 {
-			below = append(below, pendingFilter{RuntimeFilter: RuntimeFilter{
+			below = append(below, pendingFilter{buildShare: buildShare, RuntimeFilter: RuntimeFilter{
 				Keys: j.Keys[input], Build: n.Inputs[build], BuildKeys: j.Keys[build],
 			}})
 		}
 		if input == build || !j.Broadcast {
 			below = beforeExchange(below)
 		}
-		d.placeFilters(in, below)
+		d.placeFilters(n.Inputs[input], below)
 	}
 }
 
@@ -179,24 +215,31 @@ func (d distributor) filterScan(n, scan *Node, filters []pendingFilter) {
 		mostKept  = 0.7
 		tinyShare = 0.01 // of the scan's rows: such a filter costs too little to rely on the estimate of its gain
 	)
-	type candidate struct {
-		RuntimeFilter
-		share float64
-	}
-	var chosen []candidate
+	var chosen []RuntimeFilter
 	for _, f := range filters {
 		build, rows := d.of(f.Build), d.of(scan)
-		keys := min(combinations(pick(build.columns, f.BuildKeys)), combinations(pick(rows.columns, f.Keys)), rows.rows)
+		keys := 1.0
+		build.rows = max(build.rows*f.buildShare, 1)
+		for i, key := range f.Keys {
+			pair := []columnEstimate{build.columns[f.BuildKeys[i]], rows.columns[key]}
+			keys = min(keys*spreads(pair, []float64{build.rows, rows.rows})[0], rows.rows)
+		}
+		f.Share = min(build.grouped(f.BuildKeys).rows/keys, 1)
 		cost := build.rows * float64(d.Parallelism) / rows.rows
-		if _, partitioned := storedKeys(scan, f.Keys); build.known && build.rows <= maxKeys &&
-			(partitioned || build.rows < mostKept*keys && cost <= 1 || f.savesExchange && cost <= tinyShare) {
-			chosen = append(chosen, candidate{f.RuntimeFilter, build.rows / keys})
+		_, partitioned := storedKeys(scan, f.Keys)
+		pays := cost <= 1 && (f.Share < mostKept || f.savesExchange && (cost <= tinyShare || build.vague))
+		if !build.known || build.rows > maxKeys || !partitioned && !pays {
+			continue
+		}
+		chosen = append(chosen, f.RuntimeFilter)
+		for _, share := range f.narrows {
+			*share = min(*share, f.Share)
 		}
 	}
-	slices.SortStableFunc(chosen, func(a, b candidate) int { return cmp.Compare(a.share, b.share) })
+	slices.SortStableFunc(chosen, func(a, b RuntimeFilter) int { return cmp.Compare(a.Share, b.Share) })
 	for _, f := range chosen {
 		below := *n
-		n.Op, n.Inputs = f.RuntimeFilter, []*Node{&below}
+		n.Op, n.Inputs = f, []*Node{&below}
 	}
 }
 

@@ -45,6 +45,7 @@ type RuntimeFilter struct {
 	Keys      []int
 	Build     *Node // an input of that join
 	BuildKeys []int
+	Share     float64 // of the rows that it is expected to keep
 	// Source, if it is not nil, is read by this scan alone and may skip such rows itself. Stored are the Keys in it.
 	Source *Source
 	Stored []int

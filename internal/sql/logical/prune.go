@@ -49,6 +49,27 @@ func (s selection) call(c aggregate.Call) aggregate.Call {
 	return c
 }
 
+// renumbering has the new number of each column.
+type renumbering []int
+
+func (r renumbering) all(columns []int) []int { return pick(r, columns) }
+
+func (r renumbering) expr(e *expr.Expr) *expr.Expr {
+	return Renumber(e, func(i int) int { return r[i] })
+}
+
+func (r renumbering) order(keys []SortKey) []SortKey {
+	return mapped(keys, func(k SortKey) SortKey { return SortKey{r[k.Column], k.Descending, k.NullsLast} })
+}
+
+func (r renumbering) call(c aggregate.Call) aggregate.Call {
+	c.Args = r.all(c.Args)
+	if c.Filter >= 0 {
+		c.Filter = r[c.Filter]
+	}
+	return c
+}
+
 func callColumns(c aggregate.Call) []int {
 	if c.Filter >= 0 {
 		return append(slices.Clone(c.Args), c.Filter)

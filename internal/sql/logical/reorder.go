@@ -151,14 +151,23 @@ func (g *joinGraph) local(input int, e *expr.Expr) *expr.Expr {
 }
 
 func (g *joinGraph) filterInput(input int, condition *expr.Expr) {
-	in, conditions := g.inputs[input], []*expr.Expr{g.local(input, condition)}
-	if f, ok := in.Op.(Filter); ok {
-		if slices.ContainsFunc(conjuncts(f.Condition), conditions[0].Equal) {
-			return
+	g.inputs[input] = withCondition(g.inputs[input], g.local(input, condition))
+}
+
+// withCondition adds a movable condition to the first filter below the projections of n, or makes one there.
+func withCondition(n *Node, condition *expr.Expr) *Node {
+	switch op := n.Op.(type) {
+	case Project:
+		if below := inline(condition, op.Exprs); inlinable(condition, op.Exprs) && movable(below) {
+			return n.with(op, withCondition(n.Inputs[0], below))
 		}
-		in, conditions = in.Inputs[0], append(conjuncts(f.Condition), conditions...)
+	case Filter:
+		if slices.ContainsFunc(conjuncts(op.Condition), condition.Equal) {
+			return n
+		}
+		return n.Inputs[0].Filter(op.Condition, condition)
 	}
-	g.inputs[input] = in.Filter(conditions...)
+	return n.Filter(condition)
 }
 
 // classify sorts the conditions into classes of equal values, filters of inputs, and the others.
@@ -318,7 +327,7 @@ func (g *joinGraph) join(left, right subjoin) subjoin {
 // sizes estimates the joins of a graph. The estimate of some inputs does not depend on the order of their joins.
 type sizes struct {
 	inputs     []estimate
-	keys       []link // the share is that of each input after the first
+	keys       []keyLink
 	conditions []link
 }
 
@@ -328,23 +337,49 @@ type link struct {
 	share  float64
 }
 
+// keyLink equates a value of each of some inputs.
+type keyLink struct {
+	inputs  inputSet
+	spreads []float64 // by input
+}
+
+// share returns that of the combinations of rows of some inputs whose values are equal.
+func (k keyLink) share(of inputSet) float64 {
+	product, least := 1.0, math.Inf(1)
+	if bits.OnesCount64(uint64(of&k.inputs)) < 2 {
+		return 1
+	}
+	for i, spread := range k.spreads {
+		if of&k.inputs&(1<<i) != 0 {
+			product, least = product*spread, min(least, spread)
+		}
+	}
+	return least / product
+}
+
 func (g *joinGraph) newSizes() sizes {
 	s, all := sizes{inputs: mapped(g.inputs, g.of)}, estimate{}
 	for _, in := range s.inputs {
 		all.columns = append(all.columns, in.columns...)
 	}
-	key := func(values []*expr.Expr) (l link) {
-		for _, value := range values {
-			l.inputs, l.share = l.inputs|g.inputsOf(value), max(l.share, 1/all.column(value).domain)
+	key := func(values []*expr.Expr) keyLink {
+		k := keyLink{spreads: make([]float64, len(s.inputs))}
+		inputs := mapped(values, func(value *expr.Expr) int {
+			input, _ := g.inputsOf(value).only()
+			return input
+		})
+		rows := mapped(inputs, func(input int) float64 { return s.inputs[input].rows })
+		for i, spread := range spreads(mapped(values, all.column), rows) {
+			k.inputs, k.spreads[inputs[i]] = k.inputs|1<<inputs[i], spread
 		}
-		return l
+		return k
 	}
 	s.keys = mapped(g.classes, key)
 	for _, c := range g.conditions {
 		if g.isKey(c) {
 			s.keys = append(s.keys, key(c.Args))
 		} else {
-			s.conditions = append(s.conditions, link{g.inputsOf(c), selectivity(c, slices.Clone(all.columns))})
+			s.conditions = append(s.conditions, link{g.inputsOf(c), pairSelectivity(c, all.columns)})
 		}
 	}
 	// The columns of a composite key are not independent: they have no more values than the smaller table has rows.
@@ -353,7 +388,7 @@ func (g *joinGraph) newSizes() sizes {
 			pair, share, shared := inputSet(1<<a|1<<b), 1.0, 0
 			for _, k := range s.keys {
 				if k.inputs&pair == pair {
-					share, shared = share*k.share, shared+1
+					share, shared = share*k.share(pair), shared+1
 				}
 			}
 			if least := 1 / min(s.inputs[a].unfiltered(), s.inputs[b].unfiltered()); shared > 1 && share < least {
@@ -380,9 +415,7 @@ func (s sizes) rows(of inputSet) float64 {
 		}
 	}
 	for _, k := range s.keys {
-		for range bits.OnesCount64(uint64(k.inputs&of)) - 1 {
-			rows *= k.share
-		}
+		rows *= k.share(of)
 	}
 	for _, c := range s.conditions {
 		if c.inputs&^of == 0 {
@@ -394,7 +427,7 @@ func (s sizes) rows(of inputSet) float64 {
 
 // connects reports whether two parts have a key, or one is a single row with a condition on the other.
 func (s sizes) connects(a, b inputSet) bool {
-	between := func(l link) bool { return l.inputs&a != 0 && l.inputs&b != 0 }
-	return slices.ContainsFunc(s.keys, between) ||
-		slices.ContainsFunc(s.conditions, between) && min(s.rows(a), s.rows(b)) <= 1
+	between := func(inputs inputSet) bool { return inputs&a != 0 && inputs&b != 0 }
+	return slices.ContainsFunc(s.keys, func(k keyLink) bool { return between(k.inputs) }) ||
+		slices.ContainsFunc(s.conditions, func(l link) bool { return between(l.inputs) }) && min(s.rows(a), s.rows(b)) <= 1
 }

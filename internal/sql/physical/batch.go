@@ -41,6 +41,16 @@ func consume(n *logical.Node, how string, in *Node, state string, create func(*b
 	return &Node{Op: Batch{BatchOperator: op}, Inputs: []*Node{in}, Rows: n, branches: alongside(in)}
 }
 
+// partialAggregate is chained to its input.
+func (p *planner) partialAggregate(n *logical.Node, _ logical.Partial) *Node {
+	if !p.runsInBatch(n) {
+		return nil
+	}
+	return consume(n, "", p.node(n.Inputs[0]), "accumulators of recent keys", func(t *batch.Task) batch.Operator {
+		return batch.NewPartialAggregate(t, n)
+	})
+}
+
 func (p *planner) hashAggregate(n *logical.Node, op logical.Aggregate) *Node {
 	if !p.runsInBatch(n) || !batch.Hashes(op) {
 		return nil

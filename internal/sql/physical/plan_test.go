@@ -64,14 +64,24 @@ func settingsOf(t *testing.T, d *datadriven.TestData) (s Settings) {
 	return s
 }
 
+var statistics = map[string]logical.Statistics{
+	"orders": {Rows: 1e7}, "payments": {Rows: 1e7}, "regions": {Rows: 10},
+	"sales": {Rows: 1e7, Columns: []logical.ColumnStatistics{integers(1, 1000), integers(1, 10)}},
+	"days":  {Rows: 73000, Columns: []logical.ColumnStatistics{integers(1, 73000), integers(1900, 2099), integers(1, 12)}},
+}
+
+func integers(from, to float64) logical.ColumnStatistics {
+	return logical.ColumnStatistics{Min: from, Max: to, Distinct: to - from + 1}
+}
+
 func planScript(s Settings, script string) ([]*Node, error) {
 	statements, err := syntax.Parse(&syntax.Source{Text: script})
 	if err != nil {
 		return nil, err
 	}
-	costs := logical.Costs{Parallelism: 2, BroadcastBytes: 1 << 20, Reorder: true, RuntimeFilters: true}
-	costs.Statistics = func(t *connect.Table) (logical.Statistics, bool) {
-		return logical.Statistics{Rows: map[string]float64{"orders": 1e7, "payments": 1e7, "regions": 10}[t.Name]}, true
+	costs := logical.Costs{Parallelism: 2, BroadcastBytes: 1 << 20, Reorder: true, RuntimeFilters: true, Share: true}
+	if !s.Checkpoints {
+		costs.Statistics = func(t *connect.Table) (logical.Statistics, bool) { return statistics[t.Name], true }
 	}
 	catalog := binder.NewCatalog()
 	b := binder.New(catalog, binder.Settings{

@@ -44,6 +44,7 @@ func init() {
 		on("slice-windows", (*planner).sliceWindows),
 
 		on("runtime-filter", (*planner).runtimeFilter),
+		on("partial-aggregate", (*planner).partialAggregate),
 		on("hash-aggregate", (*planner).hashAggregate),
 		on("sort-aggregate", (*planner).sortAggregate),
 		on("sort-rank", (*planner).sortRank),

@@ -21,6 +21,8 @@ func (p *planner) costs() logical.Costs {
 	c := logical.Costs{
 		BroadcastBytes: int64(conf.TableBroadcastThreshold.In(p.settings)),
 		Reorder:        conf.TableJoinReorder.In(p.settings), RuntimeFilters: conf.TableRuntimeFilter.In(p.settings),
+		Share: conf.TableReuseSubPlans.In(p.settings) && conf.TableOnError.In(p.settings) == "fail" &&
+			conf.TableDeadLetterTable.In(p.settings) == "",
 	}
 	config := plan.New("", forPlan(p.settings)).Config()
 	c.Parallelism = config.Parallelism

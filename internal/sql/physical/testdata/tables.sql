@@ -18,3 +18,6 @@ CREATE TABLE prod.orders WITH ('path' = 'prod') LIKE orders;
 CREATE TABLE test.orders WITH ('path' = 'test') LIKE orders;
 CREATE TABLE prod.keyed WITH ('table-name' = 'prod') LIKE keyed;
 CREATE TABLE test.keyed WITH ('table-name' = 'test') LIKE keyed;
+CREATE TABLE sales (day_id INT, region INT, amount INT) WITH (
+  'connector' = 'filesystem', 'path' = 'sales', 'format' = 'parquet');
+CREATE TABLE days (id INT, y INT, m INT) WITH ('connector' = 'filesystem', 'path' = 'days', 'format' = 'parquet');
