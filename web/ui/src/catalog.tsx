@@ -74,7 +74,7 @@ function Lineage({ tables, selected }: { tables: Entry[]; selected: string }) {
   return (
     <Drawing
       label="Tables and what they read"
-      gap={40}
+      gap={56}
       selected={id(selected)}
       nodes={tables.map((t) => ({ id: id(t.name), ...boxOf(t) }))}
       ways={ways}

@@ -45,7 +45,10 @@ export function Drawing({ label, nodes, ways, node, gap = 90, selected }: { labe
           </marker>
         </defs>
         {ways.map((w, k) => {
-          const points = layout.edge({ v: w.from, w: w.to, name: String(k) }).points as { x: number; y: number }[];
+          const placed = layout.edge({ v: w.from, w: w.to, name: String(k) }).points as { x: number; y: number }[];
+          // The layout aims at the centers of nodes, so a steep way may pass behind a neighbor. From side to side it does not.
+          const [from, to] = [layout.node(w.from), layout.node(w.to)];
+          const points = from.x < to.x ? [{ x: from.x + from.width / 2, y: from.y }, ...placed.slice(1, -1), { x: to.x - to.width / 2, y: to.y }] : placed;
           const middle = points[Math.floor(points.length / 2)]!;
           const line = points.map((p, i) => (i ? "L" : "M") + p.x + " " + p.y).join("");
           const drawn = (
