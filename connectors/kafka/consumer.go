@@ -14,8 +14,8 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/operator"
-	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/engine/refill"
+	"github.com/flink-go/flink-go/internal/engine/sqlhooks"
 )
 
 // Bounds of a fetch from one broker. A subtask holds up to three: in the client, queued and being read.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
+	"github.com/flink-go/flink-go/internal/engine/sqlhooks"
 )
 
 func init() {

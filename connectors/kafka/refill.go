@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/engine/refill"
+	"github.com/flink-go/flink-go/internal/engine/sqlhooks"
 )
 
 // following is the place of the refilled job in a partition that the job of a refill reads.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/flink-go/flink-go/connectors/internal/connectortest"
 	"github.com/flink-go/flink-go/formats"
-	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
 	"github.com/flink-go/flink-go/internal/engine/refill"
+	"github.com/flink-go/flink-go/internal/engine/sqlhooks"
 )
 
 func TestARefillNoticesDeletedTopicsAndFilledTargets(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
+	"github.com/flink-go/flink-go/internal/engine/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
+	"github.com/flink-go/flink-go/internal/engine/sqlhooks"
 )
 
 func init() {

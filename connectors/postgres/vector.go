@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
+	"github.com/flink-go/flink-go/internal/engine/sqlhooks"
 )
 
 // metrics have pgvector's operator, and the score of its result.

@@ -20,7 +20,7 @@ var layers = []struct {
 	{"engine", []string{"graph", "internal/engine"}},
 	{"runtime", []string{"rpc", "slots", "scheduler", "runtime", "internal/control"}},
 	{"cluster", []string{"api/rest", "web", "runtime/cluster", "internal/client", "internal/leader"}},
-	{"API", []string{"api", "connectors", "formats", "internal/connector"}},
+	{"API", []string{"api", "connectors", "formats"}},
 	{"SQL", []string{"api/table", "api/ml", "internal/sql", "internal/ml", "internal/leader/pgwire"}},
 	{"commands", []string{"cmd", "internal/deploy"}},
 	{"tests", []string{"internal/testkit", "internal/arch", "formats/internal/pytest", "test", "bench", "examples"}},
@@ -38,7 +38,7 @@ var apart = []struct {
 	},
 	{
 		why:  "connectors and formats use the API; files are reached through the checkpoint storage",
-		from: []string{"connectors", "formats", "internal/connector"},
+		from: []string{"connectors", "formats"},
 		to:   []string{"runtime", "web", "api/job", "scheduler", "slots"}, except: []string{"runtime/checkpoint/storage"},
 	},
 	{

@@ -9,7 +9,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/postgres"
-	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
+	"github.com/flink-go/flink-go/internal/engine/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/kafka"
-	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
+	"github.com/flink-go/flink-go/internal/engine/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sql/calendar"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/types"

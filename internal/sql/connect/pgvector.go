@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/connectors/postgres"
-	"github.com/flink-go/flink-go/internal/connector/sqlhooks"
+	"github.com/flink-go/flink-go/internal/engine/sqlhooks"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 )
 
