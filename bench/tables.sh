@@ -24,7 +24,7 @@ done
 
 "$flink_go" cluster start >/dev/null
 "$flink_go" sql apply "$dir/project" >/dev/null
-sleep "${IDLE:-30}"
+sleep "${IDLE:-45}"
 
 # The processes of the cluster are its daemons and their descendants.
 read -ra pids <<<"$(cat "$FLINK_PID_DIR"/*.pid | xargs)"

@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"time"
 )
 
 // DefaultGCRoom is the default number of bytes by which the heap may grow between GC cycles. It trades a worker's
@@ -35,6 +36,9 @@ type GCTuner struct {
 	percent        int
 	sample         [2]metrics.Sample
 	gcCPU, userCPU float64 // cumulative CPU seconds at the last GC cycle
+
+	trimming           *time.Timer
+	allocated, trimmed uint64 // cumulative bytes at the last call of trim, and when it last returned memory
 }
 
 // gcSentinel is allocated as garbage, so that its cleanup runs after the next GC cycle. Its pointer field keeps the
@@ -66,6 +70,9 @@ func startGCTuner(room int64, cpu cpuClock) *GCTuner {
 	t.percent = maxGCPercent
 	t.before = debug.SetGCPercent(t.next())
 	t.arm()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.trimming = time.AfterFunc(trimInterval, t.trim)
 	return t
 }
 
@@ -75,8 +82,36 @@ func (t *GCTuner) Stop() {
 	defer t.mu.Unlock()
 	if !t.stopped {
 		t.stopped = true
+		t.trimming.Stop()
 		debug.SetGCPercent(t.before)
 	}
+}
+
+const trimInterval = 5 * time.Second
+
+// trim returns the garbage of a nearly idle worker to the system. It would otherwise fill its headroom too, which adds
+// up where many small jobs run, such as materialized tables.
+func (t *GCTuner) trim() {
+	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
+	metrics.Read(sample)
+	allocated := sample[0].Value.Uint64()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.stopped {
+		return
+	}
+	if worthTrimming(t.room, sample[1].Value.Uint64(), allocated-t.allocated, allocated-t.trimmed) {
+		debug.FreeOSMemory()
+		t.trimmed = allocated
+	}
+	t.allocated = allocated
+	t.trimming.Reset(trimInterval)
+}
+
+// worthTrimming reports whether a heap is cheap to collect, grows slowly, and has some garbage. It is given the bytes
+// that were allocated in the last trimInterval, and since the heap was last trimmed.
+func worthTrimming(room, live, lately, since uint64) bool {
+	return live < room && lately < room/4 && since >= room/8
 }
 
 func (t *GCTuner) arm() { runtime.AddCleanup(new(gcSentinel), (*GCTuner).collected, t) }
