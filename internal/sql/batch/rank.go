@@ -135,8 +135,8 @@ type LocalRank struct {
 	counts []int32     // of the rows in each heap
 	kept   int         // their sum
 
-	words      []uint64
-	candidates []int32
+	words, sortedWords []uint64
+	candidates         []int32
 }
 
 // NewLocalRank returns the step before the exchange of a Rank that RanksLocally: a Limit or a LocalRank.
@@ -174,11 +174,22 @@ func (r *LocalRank) Add(b *vector.Batch) {
 			r.candidates = append(r.candidates, int32(i))
 		}
 	}
+	if len(r.keys) == 0 && len(r.candidates) > 2*r.limit {
+		r.dropOutranked()
+	}
 	first := r.order.rows.len
 	r.order.rows.add(b, r.candidates)
 	for k, i := range slices.Backward(r.candidates) { // if later rows are better, as often by time, most are refused
 		r.offer(groups[i], rankedRow{r.words[i], int32(first + k)})
 	}
+}
+
+// dropOutranked removes the candidates that enough others of their batch precede, which saves copying them.
+func (r *LocalRank) dropOutranked() {
+	r.sortedWords = append(r.sortedWords[:0], r.words...)
+	slices.Sort(r.sortedWords)
+	last := r.sortedWords[r.limit-1]
+	r.candidates = slices.DeleteFunc(r.candidates, func(row int32) bool { return r.words[row] > last })
 }
 
 // Bound returns the values of the first sort key that can still be among the first rows, once it has enough of those.

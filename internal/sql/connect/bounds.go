@@ -119,7 +119,8 @@ func (s *selector) within(bounds []Bound, v *vector.Vector) []int32 {
 
 // withinRanges is within without the tests. It keeps NaN.
 func (s *selector) withinRanges(bounds []Bound, v *vector.Vector, keepsNulls bool) []int32 {
-	low, high := vector.Value{Int: math.MinInt64, Float: math.Inf(-1)}, vector.Value{Int: math.MaxInt64, Float: math.Inf(1)}
+	low := vector.Value{Int: math.MinInt64, Float: math.Inf(-1)}
+	high := vector.Value{Int: math.MaxInt64, Float: math.Inf(1)}
 	for _, b := range bounds {
 		if !b.Min.Null {
 			low.Int, low.Float = max(low.Int, b.Min.Int), max(low.Float, b.Min.Float)
