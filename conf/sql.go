@@ -139,6 +139,38 @@ func DefiningSettings(settings map[string]string) map[string]string {
 	return defining
 }
 
+// freeForRows are the SQL options on which no row depends that a streaming job has computed, or only through its
+// logical plan and its time zone.
+var freeForRows = []definition{
+	TableDMLSync, TableParallelism, TableBatchRows, TableJoinReorder, TableBroadcastThreshold, TableRuntimeFilter,
+	TableLocalTimeZone, TableDynamicOptions, TableColumnExpansion,
+}
+
+// ChangesRows reports whether the rows that a streaming job has computed under some SQL settings may differ from those
+// that it would have computed under others. That holds for each option that is not known to be harmless.
+func ChangesRows(before, after map[string]string) bool {
+	// With these values, a row that the option is about has stopped the job, so no result depends on it.
+	stops := map[string]any{
+		TableOnError.Key: "fail", TableOverflow.Key: "error", TableSinkNotNullEnforcer.Key: "ERROR",
+		TableSinkTypeLengthEnforcer.Key: "ERROR",
+	}
+	return slices.ContainsFunc(sqlSection().options, func(d definition) bool {
+		in := func(settings map[string]string) string {
+			text := strings.TrimSpace(settings[d.key()])
+			if value, err := d.parse(text); err == nil && text != "" {
+				return fmt.Sprint(value)
+			}
+			value, _ := d.parse(d.defaultText()) // Without a default, it stands for none.
+			return fmt.Sprint(value)
+		}
+		if d.key() == TableDeadLetterTable.Key { // Another table gets the same rows.
+			return TableDeadLetterTable.In(before) != "" && TableDeadLetterTable.In(after) == ""
+		}
+		isFree := slices.ContainsFunc(freeForRows, func(free definition) bool { return free.key() == d.key() })
+		return !isFree && in(before) != in(after) && stops[d.key()] != in(before)
+	})
+}
+
 func wholeMilliseconds() Type[time.Duration] {
 	t := duration(0)
 	t.Want = "a duration such as 30 s, in whole milliseconds"

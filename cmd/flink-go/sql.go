@@ -154,6 +154,7 @@ func (s *sqlClient) define(ctx context.Context) (err error) {
 		}
 	}
 	script.Topic, script.Catalog, script.Storage = s.cluster.topics(ctx), s.cluster.catalog(ctx), planningStorage()
+	script.Topics = s.cluster.liveTopics(ctx)
 	if s.last, err = session.NewPlan(script, s.settings, s.warn); err != nil {
 		return err
 	}
@@ -176,6 +177,7 @@ func (s *sqlClient) runScript(ctx context.Context, script session.Script) error 
 	earlier := s.last.Next()
 	script.Definitions, script.Facts = earlier.Definitions, earlier.Facts
 	script.Topic, script.Catalog, script.Storage = s.cluster.topics(ctx), s.cluster.catalog(ctx), planningStorage()
+	script.Topics = s.cluster.liveTopics(ctx)
 	plan, err := session.NewPlan(script, s.settings, s.warn)
 	if err == nil && s.cluster != nil {
 		err = s.cluster.check(plan, s.warn)

@@ -44,12 +44,14 @@ func (s *sqlClient) apply(ctx context.Context, dir, name string, dryRun bool) er
 	if err != nil {
 		return err
 	}
-	project := session.Project{Name: cmp.Or(name, filepath.Base(absolute)), Settings: s.settings, Warn: s.warn}
+	name = cmp.Or(name, filepath.Base(absolute))
+	project := session.Project{Name: name, Dir: dir, Settings: s.settings, Warn: s.warn}
 	if project.Scripts, err = session.ReadProject(dir); err != nil {
 		return usage("The project cannot be read: %v", err)
 	}
 	for i := range project.Scripts {
 		project.Scripts[i].Topic, project.Scripts[i].Storage = s.cluster.topics(ctx), planningStorage()
+		project.Scripts[i].Topics = s.cluster.liveTopics(ctx)
 	}
 	stored, err := s.cluster.catalog(ctx)()
 	if err != nil {
@@ -66,6 +68,9 @@ func (s *sqlClient) apply(ctx context.Context, dir, name string, dryRun bool) er
 		return nil
 	}
 	for _, step := range steps {
+		if stored.Settled(step.Changes[0]) {
+			continue
+		}
 		if err := s.change(ctx, step); err != nil {
 			return fmt.Errorf("%s %s: %w", step.Changes[0].Action, step.Changes[0].Name, err)
 		}

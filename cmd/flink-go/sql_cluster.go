@@ -131,6 +131,19 @@ func (c *sqlCluster) topics(ctx context.Context) func(string) (string, error) {
 	}
 }
 
+// liveTopics returns the Topics of a script. c may be nil.
+func (c *sqlCluster) liveTopics(ctx context.Context) func() ([]string, error) {
+	if c == nil || c.target.perJob() {
+		return nil
+	}
+	return func() ([]string, error) {
+		if err := c.connect(ctx); err != nil {
+			return nil, err
+		}
+		return sqlcluster.TopicNames(ctx, c.client)
+	}
+}
+
 // topicNames returns those that jobs publish, or none if the cluster does not answer. c may be nil.
 func (c *sqlCluster) topicNames(ctx context.Context) (names []string) {
 	if c == nil {

@@ -68,6 +68,14 @@ func (a *app) withScript(
 			defer client.Close()
 			return sqlcluster.Catalog(ctx, client)
 		}
+		script.Topics = func() ([]string, error) {
+			client, err := a.client()
+			if err != nil {
+				return nil, err
+			}
+			defer client.Close()
+			return sqlcluster.TopicNames(ctx, client)
+		}
 	}
 	plan, err := session.NewPlan(script, sqlSettings(c, defines), func(text string) {
 		_, _ = fmt.Fprintln(&tame{Writer: a.err}, "warning:", text)

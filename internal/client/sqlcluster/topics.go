@@ -20,6 +20,15 @@ func showTopics(ctx context.Context, c *rest.Client) (columns []string, rows [][
 	return []string{"topic name", "job id", "job name", "subscribers"}, rows, err
 }
 
+// TopicNames returns the names of the topics that jobs publish now.
+func TopicNames(ctx context.Context, c *rest.Client) (names []string, _ error) {
+	_, rows, err := showTopics(ctx, c)
+	for _, row := range rows {
+		names = append(names, row[0])
+	}
+	return names, err
+}
+
 const (
 	// startPatience is for how long after its submission a job that starts may turn out to publish a topic.
 	startPatience = time.Minute

@@ -57,7 +57,7 @@ type Column struct {
 // Job is what the DDL of a materialized table needs to be planned alike in every process.
 type Job struct {
 	Definitions string            `json:"definitions,omitempty"` // of the session that has created it
-	Settings    map[string]string `json:"settings,omitempty"`    // of that session
+	Settings    map[string]string `json:"settings,omitempty"`    // of that session, before its definitions
 	Facts       map[string]string `json:"facts,omitempty"`       // that planning has looked up, also in the catalog
 	Runtime     map[string]string `json:"runtime,omitempty"`     // the settings that are not for the planner
 	// Subscribes has the columns that the job reads, by topic.
@@ -87,6 +87,7 @@ type Run struct {
 	Job       core.JobID `json:"jid,omitzero"`        // stored before it is submitted
 	Version   int        `json:"version,omitempty"`   // of Job, which runs the definition
 	From      string     `json:"from,omitempty"`      // the checkpoint from which Job or its successor starts
+	Borrowed  bool       `json:"borrowed,omitempty"`  // From is a savepoint of a user, so it is never deleted
 	Directory string     `json:"directory,omitempty"` // of the checkpoints of Job, once it has one
 	Ended     Ended      `json:"ended,omitempty"`
 	Reason    string     `json:"reason,omitempty"` // why the job has failed, or the latest edit was not applied
@@ -169,8 +170,10 @@ func (c *Catalog) Clone() *Catalog { return &Catalog{version, slices.Clone(c.Tab
 
 // Find returns the table of a name, or nil. It is valid until the catalog changes.
 func (c *Catalog) Find(name string) *Table {
-	if i := slices.IndexFunc(c.Tables, func(t Table) bool { return t.Name == name }); i >= 0 {
-		return &c.Tables[i]
+	for i := range c.Tables {
+		if c.Tables[i].Name == name {
+			return &c.Tables[i]
+		}
 	}
 	return nil
 }
@@ -199,7 +202,7 @@ func (t *Table) inputs() []string {
 
 // Upstream returns the names that a table uses, directly or not.
 func (c *Catalog) Upstream(name string) []string {
-	return reach(name, func(name string) []string {
+	return reach([]string{name}, func(name string) []string {
 		if t := c.Find(name); t != nil {
 			return t.inputs()
 		}
@@ -207,23 +210,32 @@ func (c *Catalog) Upstream(name string) []string {
 	})
 }
 
-// Downstream returns the names of the tables that use one, directly or not.
-func (c *Catalog) Downstream(name string) []string { return reach(name, c.readers) }
-
-func (c *Catalog) readers(name string) (names []string) {
-	for i := range c.Tables {
-		if slices.Contains(c.Tables[i].inputs(), name) {
-			names = append(names, c.Tables[i].Name)
-		}
-	}
-	return names
+// Downstream returns the names of the tables that use any of some, directly or not.
+func (c *Catalog) Downstream(names ...string) []string {
+	readers := c.readers()
+	return reach(names, func(name string) []string { return readers[name] })
 }
 
-func reach(from string, next func(string) []string) (all []string) {
-	for todo := []string{from}; len(todo) > 0; todo = todo[1:] {
+// readers returns the names of the tables that use each name directly.
+func (c *Catalog) readers() map[string][]string {
+	readers := map[string][]string{}
+	for i := range c.Tables {
+		t := &c.Tables[i]
+		for _, name := range t.inputs() {
+			if known := readers[name]; len(known) == 0 || known[len(known)-1] != t.Name {
+				readers[name] = append(known, t.Name)
+			}
+		}
+	}
+	return readers
+}
+
+func reach(from []string, next func(string) []string) (all []string) {
+	seen := map[string]bool{}
+	for todo := slices.Clone(from); len(todo) > 0; todo = todo[1:] {
 		for _, name := range next(todo[0]) {
-			if !slices.Contains(all, name) {
-				all, todo = append(all, name), append(todo, name)
+			if !seen[name] {
+				seen[name], all, todo = true, append(all, name), append(todo, name)
 			}
 		}
 	}
@@ -232,7 +244,10 @@ func reach(from string, next func(string) []string) (all []string) {
 
 // Sort puts each table after its inputs, and otherwise keeps their order.
 func (c *Catalog) Sort() error {
-	var sorted []Table
+	sorted, byName := slices.Grow([]Table(nil), len(c.Tables)), make(map[string]*Table, len(c.Tables))
+	for i := range c.Tables {
+		byName[c.Tables[i].Name] = &c.Tables[i]
+	}
 	placed := map[string]bool{} // false while the inputs of a table are being placed
 	var place func(t *Table) error
 	place = func(t *Table) error {
@@ -246,7 +261,7 @@ func (c *Catalog) Sort() error {
 		}
 		placed[t.Name] = false
 		for _, name := range t.inputs() {
-			if err := place(c.Find(name)); err != nil {
+			if err := place(byName[name]); err != nil {
 				return err
 			}
 		}

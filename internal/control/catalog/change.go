@@ -109,6 +109,13 @@ func (c *Catalog) holds(change Change) bool {
 	}
 }
 
+// Settled reports whether a table has the definition of a change, and there is nothing to wait for or to report. Such a
+// change needs no request.
+func (c *Catalog) Settled(change Change) bool {
+	t := c.Find(change.Name)
+	return t != nil && change.defines() && t.Run.Edit == nil && t.Run.Ended != Failed && c.holds(change)
+}
+
 // related returns the names of all tables that a change may affect or depend on.
 func (c *Catalog) related(change Change) []string {
 	names := append(c.Downstream(change.Name), change.Name)
@@ -169,7 +176,7 @@ func (c *Catalog) apply(change Change) error {
 	case change.Action != Resume:
 		return fmt.Errorf("this release does not know the change %q", change.Action)
 	case t.Run.Ended != "":
-		t.Run = Run{From: t.Run.From, Edit: t.Run.Edit}
+		t.Run = Run{From: t.Run.From, Borrowed: t.Run.Borrowed, Edit: t.Run.Edit}
 	case t.Run.Want == Suspended:
 		return fmt.Errorf("%s is being suspended: wait for that", t)
 	}
@@ -177,7 +184,7 @@ func (c *Catalog) apply(change Change) error {
 }
 
 func (c *Catalog) drop(t *Table) error {
-	if readers := c.readers(t.Name); readers != nil {
+	if readers := c.readers()[t.Name]; readers != nil {
 		return fmt.Errorf("%s is read by %s: drop those first", t, strings.Join(readers, ", "))
 	}
 	if t.Kind != Materialized {

@@ -38,6 +38,8 @@ type Script struct {
 	Refill *refill.Plan `json:",omitempty"`
 	// Topic, if not nil, looks up the schema of a topic that Facts lack. It is "" if no job publishes the topic.
 	Topic func(name string) (schema string, err error) `json:"-"`
+	// Topics, if not nil, returns the names of the topics that jobs publish now.
+	Topics func() ([]string, error) `json:"-"`
 	// Catalog, if not nil, returns the cluster's. It replaces the Facts about its tables.
 	Catalog func() (*catalog.Catalog, error) `json:"-"`
 	// Storage opens the files whose schema or statistics Facts lack. nil opens only local ones.

@@ -4,6 +4,7 @@ package tablejobs
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/catalog"
@@ -34,6 +35,7 @@ type job struct {
 
 	latest      string // its newest checkpoint or savepoint, or ""
 	isSavepoint bool
+	checkpoint  string // its newest one that is no savepoint, if its statistics have it
 	directory   string // of its checkpoints, or "" if it has none
 
 	inputsChange bool // a table that it reads is being altered
@@ -97,7 +99,10 @@ func end(t *catalog.Table, j job) {
 	if hasSwitched(r, j) {
 		t.Definition, r.Edit = r.Edit.To, nil
 	}
-	r.From, r.Directory = cmp.Or(j.latest, r.From), ""
+	if j.latest != "" {
+		r.From, r.Borrowed = j.latest, isBorrowed(*r, j)
+	}
+	r.Directory = ""
 	switch {
 	case !j.exists && r.Edit != nil:
 		r.Edit, r.From, r.Ended = nil, "", catalog.Failed
@@ -113,6 +118,29 @@ func end(t *catalog.Table, j job) {
 		r.Want, r.Ended = catalog.Suspended, catalog.Stopped
 	default:
 		r.Job = core.JobID{}
+	}
+}
+
+// ownSavepoints is the folder, within the configured one, that tells the leader's savepoints from those of users.
+const ownSavepoints = "/materialized-tables"
+
+// isBorrowed reports whether the newest snapshot of a job is a savepoint that a user has made.
+func isBorrowed(r catalog.Run, j job) bool {
+	folder := folderOf(j.latest)
+	return j.isSavepoint && (folder == "" || folder != r.Directory && !strings.HasSuffix(folder, ownSavepoints))
+}
+
+func folderOf(snapshot string) string { return snapshot[:max(strings.LastIndexByte(snapshot, '/'), 0)] }
+
+// lastOwned returns the checkpoint or savepoint that is deleted with a table, or "".
+func lastOwned(r catalog.Run, j job) string {
+	switch {
+	case j.latest != "" && !isBorrowed(r, j):
+		return j.latest
+	case r.Borrowed:
+		return j.checkpoint
+	default:
+		return cmp.Or(j.checkpoint, r.From)
 	}
 }
 

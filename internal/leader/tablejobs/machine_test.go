@@ -141,3 +141,29 @@ func TestDecisions(t *testing.T) {
 		}
 	}
 }
+
+func TestSavepointsOfUsersAreNeitherClaimedNorDeleted(t *testing.T) {
+	for savepoint, want := range map[string]string{
+		"d/savepoint-1": "d/savepoint-1", "s" + ownSavepoints + "/savepoint-1": "s" + ownSavepoints + "/savepoint-1",
+		"s/savepoint-1": "",
+	} {
+		table := catalog.Table{Run: catalog.Run{Job: core.JobID{1}, Directory: "d"}}
+		stopped := steady.is(core.JobFinished).with(func(j *job) { j.latest, j.isSavepoint = savepoint, true })
+		if got := lastOwned(table.Run, stopped); got != want {
+			t.Errorf("a drop right after %s deletes %q", savepoint, got)
+		}
+		suspended, _ := decide(table, stopped, outcome{}, core.JobID{2})
+		suspended.Name, suspended.Kind = "t", catalog.Materialized
+		c := catalog.Catalog{Tables: []catalog.Table{*suspended}}
+		if _, err := c.Plan(catalog.Change{Action: catalog.Resume, Name: "t"}); err != nil {
+			t.Fatal(err)
+		}
+		r := c.Find("t").Run
+		if r.From != savepoint || r.Borrowed != (want == "") || lastOwned(r, missing) != want {
+			t.Errorf("after %s, it resumes as %+v", savepoint, r)
+		}
+		if got := lastOwned(r, steady); got != steady.latest {
+			t.Errorf("a later drop deletes %q", got)
+		}
+	}
+}

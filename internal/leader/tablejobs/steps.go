@@ -78,7 +78,7 @@ func (s *Service) observeCheckpoints(ctx context.Context, r catalog.Run, j *job)
 			continue
 		}
 		if !c.Savepoint {
-			j.directory = (*c.Path)[:max(strings.LastIndexByte(*c.Path, '/'), 0)]
+			j.checkpoint, j.directory = *c.Path, folderOf(*c.Path)
 		}
 		if c.ID > newest {
 			newest, j.latest, j.isSavepoint = c.ID, *c.Path, c.Savepoint
@@ -100,7 +100,7 @@ func (s *Service) do(ctx context.Context, t catalog.Table, j job, what step) err
 			return err
 		}
 		if t.Run.From != "" {
-			g.Restore = graph.Restore{Path: t.Run.From, Claim: true}
+			g.Restore = graph.Restore{Path: t.Run.From, Claim: !t.Run.Borrowed}
 		}
 		return s.submit(ctx, t.Run.Job, g)
 	case checkpoint:
@@ -109,6 +109,8 @@ func (s *Service) do(ctx context.Context, t catalog.Table, j job, what step) err
 		in, key := &pb.TriggerCheckpointRequest{JobId: t.Run.Job.Bytes(), Kind: "stop"}, conf.ExecutionCheckpointingSavepointDir
 		if in.Directory = cmp.Or(t.Job.Runtime[key.Key], key.Get(s.cfg.Conf)); in.GetDirectory() == "" {
 			in.Directory = t.Run.Directory
+		} else {
+			in.Directory = strings.TrimRight(in.GetDirectory(), "/") + ownSavepoints
 		}
 		if err := s.trigger(ctx, in); err != nil {
 			return err
@@ -124,7 +126,7 @@ func (s *Service) do(ctx context.Context, t catalog.Table, j job, what step) err
 	case upgrade:
 		return s.upgrade(ctx, t)
 	case cleanUp:
-		return s.cleanUp(ctx, t, cmp.Or(j.latest, t.Run.From))
+		return s.cleanUp(ctx, t, lastOwned(t.Run, j))
 	case none:
 	}
 	return nil

@@ -29,6 +29,8 @@ type Settings struct {
 	FileTable func(*syntax.From) (*syntax.CreateTable, error)
 	// Topic, if not nil, returns the schema of a topic of Job Pipeline, or ErrNoTopic.
 	Topic func(name string) (string, error)
+	// IsTopic, if not nil, reports at once whether a job publishes a topic.
+	IsTopic func(name string) (bool, error)
 	// Uses, if not nil, gets each name of the Store that a query uses, with the stored view that does so, or "".
 	Uses func(name, by string)
 	// Replays says that the statement was checked before. What a view reads may have changed since.

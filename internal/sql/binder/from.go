@@ -89,7 +89,7 @@ func (b *Binder) fromName(f *syntax.From, outer *correlation) *scope {
 }
 
 func (b *Binder) namedTable(f *syntax.From) *logical.Node {
-	o := b.resolve(f.Table)
+	o := b.readable(f.Pos, f.Table)
 	if o == nil {
 		o = b.find(f.Pos, f.Table, b.with.names()...)
 	}

@@ -2,6 +2,7 @@ package binder
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
@@ -65,6 +66,24 @@ func (b *Binder) resolve(path []string) *object {
 	}
 	if b.settings.Uses != nil {
 		b.settings.Uses(name, b.storedView)
+	}
+	return o
+}
+
+// readable is resolve for a name that may also mean a topic. Outside ClusterCatalog it refuses one that means both,
+// because the script may be older than the stored table.
+func (b *Binder) readable(at syntax.Pos, path []string) *object {
+	o, name := b.resolve(path), path[0]
+	if o == nil || b.settings.IsTopic == nil || b.catalog.lookUp(path, b.database) != nil {
+		return o
+	}
+	if t := o.table; t != nil && strings.EqualFold(optionOf(t, "connector"), "netty") && optionOf(t, "topic") == name {
+		return o
+	}
+	if must(b.settings.IsTopic(name))(at) {
+		fail(at, "%s is both a topic and a %s of the cluster: write %s.%[4]s for the %[2]s, or declare the topic with "+
+			"CREATE TEMPORARY TABLE %[4]s WITH ('connector' = 'netty', 'topic' = %[5]s)",
+			name, strings.ToLower(o.kind()), ClusterCatalog, quotedPath(path), syntax.Quote(name))
 	}
 	return o
 }

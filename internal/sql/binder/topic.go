@@ -17,7 +17,7 @@ var ErrNoTopic = errors.New("no running job publishes it")
 
 // find returns a table or view, or else the topic of that name as a table. others are further names to suggest.
 func (b *Binder) find(at syntax.Pos, path []string, others ...string) *object {
-	if o := b.resolve(path); o != nil {
+	if o := b.readable(at, path); o != nil {
 		return o
 	}
 	_, unknown := b.catalog.find(path, b.database, others...)

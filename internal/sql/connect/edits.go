@@ -270,6 +270,20 @@ func (t *Table) clauses(writing bool) (all []sqlstate.Option) {
 	return all
 }
 
+// DatabaseUser returns the user as whom a table connects to its database, as it is written, or "". A Definition lacks
+// it, because checkpoints store no secrets. But the search path and row security depend on it.
+func (t *Table) DatabaseUser() string {
+	opened, _, _ := open(t) // A table that cannot be opened has none.
+	switch c := opened.(type) {
+	case *jdbc:
+		return c.user.text
+	case *cdc:
+		return c.user.text
+	default:
+		return ""
+	}
+}
+
 // BeginsWithSnapshot reports whether a new reader of a table's changes first gets all its rows.
 func (t *Table) BeginsWithSnapshot() bool {
 	opened, _, err := open(t)

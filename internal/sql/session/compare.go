@@ -52,7 +52,7 @@ func (m maintained) replacing(old *catalog.Table) (catalog.Change, error) {
 		return change, err
 	case was.key(true) == m.key(true) && maps.Equal(was.settings, m.settings):
 		change.Action = catalog.Keep
-	case was.key(false) == m.key(false):
+	case was.key(false) == m.key(false) && !conf.ChangesRows(was.settings, m.settings):
 		change.Action = catalog.Migrate
 	case old.Run.HasState(): // Otherwise its job may never have worked, and is replaced.
 		if _, err := refillplan.New("trial", was.outline, m.outline); err != nil {
@@ -88,7 +88,7 @@ func (m maintained) key(withFree bool) string {
 			return t
 		}
 		defined := *t
-		defined.Options = map[string]string{}
+		defined.Options = map[string]string{"username": t.DatabaseUser()}
 		for _, o := range t.Definition(writing, func(syntax.Pos) int { return 0 }) {
 			defined.Options[o.Name] += o.Value
 		}

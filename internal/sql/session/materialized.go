@@ -91,9 +91,13 @@ func (p *Plan) alterMaterialized(s syntax.Statement, a *syntax.AlterMaterialized
 		// The table keeps its other clauses and its settings. It also keeps the definitions of the session that has
 		// created it, if those of this one do not do.
 		e := excerpt{old.DDL[:stored[0].Body.(*syntax.CreateMaterializedTable).Query], a.Query, s.End}
-		changes, err := p.define(c, old, p.Next(), old.Job.Settings, e)
+		earlier := Script{Definitions: old.Job.Definitions, Facts: old.Job.Facts}
+		replayed := newPlan(earlier, old.Job.Settings)
+		if err := replayed.planWarning(earlier, nil); err != nil {
+			return nil, fmt.Errorf("plan the session of %s as it is stored: %s", old, err.Error())
+		}
+		changes, err := p.define(c, old, p.Next(), replayed.settings, e)
 		if _, isMistake := errors.AsType[*syntax.Error](err); isMistake {
-			earlier := Script{Definitions: old.Job.Definitions, Facts: old.Job.Facts}
 			if changes, other := p.define(c, old, earlier, old.Job.Settings, e); other == nil {
 				return changes, nil
 			}
@@ -162,7 +166,7 @@ func (p *Plan) planTable(
 	}
 	m.Kind, m.DDL, m.ReadAs, m.settings = catalog.Materialized, own.source.Text, j.readAs, inForce(j.Settings)
 	m.Job = catalog.Job{
-		Definitions: script.Definitions, Settings: inForce(own.settings), Facts: own.facts,
+		Definitions: script.Definitions, Settings: inForce(settings), Facts: own.facts,
 		Runtime: inForce(j.RuntimeSettings()),
 	}
 	if _, err := syntax.Parse(&syntax.Source{Text: m.ReadAs}); err != nil {

@@ -85,6 +85,7 @@ func newPlan(script Script, settings map[string]string) *Plan {
 			}
 			return c.Clone(), nil
 		})
+		p.liveTopics = sync.OnceValues(func() ([]string, error) { return topicsOf(script) })
 	}
 	p.connect()
 	return p
@@ -304,7 +305,7 @@ func (p *Plan) Vocabulary() sqljob.Vocabulary {
 	v := sqljob.Vocabulary{Keywords: syntax.Keywords(), Functions: functionNames(), Tables: []sqljob.Table{}}
 	settings, _ := p.parseSettings()
 	names, _ := p.catalog.Objects(nil, false) // the current database exists
-	p.warnAt, p.budget = func(syntax.Pos, string) {}, new(binder.Budget)
+	p.warnAt, p.budget, p.liveTopics = func(syntax.Pos, string) {}, new(binder.Budget), nil
 	for _, name := range names {
 		t := sqljob.Table{Name: name, Columns: []sqljob.Column{}}
 		columns, _ := p.binder(settings).Describe(0, []string{name}) // a view may have lost its table

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 // Project is some scripts that declare tables of a cluster. Each is a session of its own in the cluster's catalog.
 type Project struct {
 	Name     string
+	Dir      string   // of the scripts, or ""
 	Scripts  []Script // with their Topic and Storage
 	Settings map[string]string
 	Warn     func(string) // may be nil
@@ -54,6 +56,11 @@ func (project Project) Plan(stored *catalog.Catalog) (steps []catalog.Request, _
 	if err != nil {
 		return nil, err
 	}
+	if project.Dir != "" && gone != nil {
+		if err := checkSubfolders(project.Dir, gone); err != nil {
+			return nil, err
+		}
+	}
 	wanted := stored.Clone()
 	for _, name := range slices.Concat(names, gone) {
 		wanted.Remove(name)
@@ -75,16 +82,21 @@ func (project Project) Plan(stored *catalog.Catalog) (steps []catalog.Request, _
 	// What nobody needs goes first, because a new table may take its topic or its replication slot.
 	var first, last []catalog.Change
 	for _, t := range slices.Backward(stored.Tables) {
+		if !slices.Contains(gone, t.Name) {
+			continue
+		}
 		needed := slices.ContainsFunc(c.Downstream(t.Name), func(name string) bool { return !slices.Contains(gone, name) })
-		switch drop := (catalog.Change{Action: catalog.Drop, Name: t.Name}); {
-		case !slices.Contains(gone, t.Name):
-		case needed && !slices.Contains(names, t.Name):
+		drop := catalog.Change{Action: catalog.Drop, Name: t.Name}
+		if needed && !slices.Contains(names, t.Name) {
 			last = append(last, drop)
-		default:
+		} else {
 			first = append(first, drop)
 		}
 	}
 	// The tables of others that read the project's follow it.
+	for _, drop := range first {
+		c.Remove(drop.Name)
+	}
 	for _, change := range changes {
 		c.Set(*change.To)
 	}
@@ -93,6 +105,10 @@ func (project Project) Plan(stored *catalog.Catalog) (steps []catalog.Request, _
 	}
 	c = stored.Clone()
 	for _, change := range slices.Concat(first, changes, last) {
+		if stored.Settled(change) {
+			steps = append(steps, catalog.Request{Changes: []catalog.Change{change}})
+			continue
+		}
 		request, err := c.Plan(change)
 		if err != nil {
 			return nil, err
@@ -211,9 +227,15 @@ func (project Project) claim(stored *catalog.Catalog, names []string) (gone []st
 // declare adds the project's definitions to c. The next script is always the first that has all that it refers to.
 // It returns the plan of the last one.
 func (project Project) declare(c *catalog.Catalog, own []string) (p *Plan, _ error) {
+	// A script that has failed is tried again when a name in its text is declared, or when no other one is left.
+	failed := map[string]bool{}
 	for scripts := slices.Clone(project.Scripts); len(scripts) > 0; {
 		var mistakes error
+		triesAll, known := len(failed) == 0, len(c.Tables)
 		i := slices.IndexFunc(scripts, func(script Script) bool {
+			if failed[script.Name] {
+				return false
+			}
 			topic := script.Topic
 			script.Topic = func(name string) (string, error) {
 				if topic == nil || slices.Contains(own, name) {
@@ -228,6 +250,7 @@ func (project Project) declare(c *catalog.Catalog, own []string) (p *Plan, _ err
 			var warnings []string
 			err := p.planWarning(script, func(text string) { warnings = append(warnings, text) })
 			if mistakes = errors.Join(mistakes, err); err != nil {
+				failed[script.Name] = true
 				return false
 			}
 			for _, text := range warnings {
@@ -237,11 +260,21 @@ func (project Project) declare(c *catalog.Catalog, own []string) (p *Plan, _ err
 			}
 			return true
 		})
-		if i < 0 {
+		if i < 0 && triesAll {
 			return nil, mistakes
+		} else if i < 0 {
+			clear(failed)
+			continue
 		}
 		planned, _ := p.cluster() // It is a copy of c.
 		*c, scripts = *planned, slices.Delete(scripts, i, i+1)
+		for _, t := range c.Tables[known:] {
+			for _, script := range scripts {
+				if failed[script.Name] && bytes.Contains(script.Text, []byte(t.Name)) {
+					delete(failed, script.Name)
+				}
+			}
+		}
 	}
 	return p, c.Sort()
 }

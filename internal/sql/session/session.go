@@ -118,6 +118,8 @@ type planner struct {
 	store   *store                // nil in a test of a Go program
 	uses    func(name, by string) // see binder.Settings
 
+	liveTopics func() ([]string, error) // nil unless names are looked up in a cluster
+
 	forGateway   bool
 	onCluster    bool
 	replays      bool // the definitions of the session are being applied

@@ -115,6 +115,7 @@ func (p *planner) binder(s exec.Settings) *binder.Binder {
 			WithoutDefault: slices.Contains(excluded, "EXCLUDE_DEFAULT_VIRTUAL_METADATA_COLUMNS"),
 			WithoutAliased: slices.Contains(excluded, "EXCLUDE_ALIASED_VIRTUAL_METADATA_COLUMNS"),
 		},
+		IsTopic:           p.isTopic,
 		Materializes:      p.materializes,
 		NoOptionsHints:    !conf.TableDynamicOptions.In(p.settings),
 		AllTimeAttributes: conf.TableAllTimeAttributes.In(p.settings),

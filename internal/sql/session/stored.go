@@ -132,6 +132,28 @@ func (p *Plan) connect() {
 	}
 }
 
+// isTopic reports whether a job is known to publish a topic. Unlike topic, it does not wait for one that starts.
+func (p *planner) isTopic(name string) (bool, error) {
+	if p.liveTopics == nil {
+		return false, nil
+	}
+	names, err := p.liveTopics()
+	return slices.Contains(names, name), err
+}
+
+// topicsOf returns the names of the topics that a script finds, also in its facts.
+func topicsOf(script Script) (names []string, err error) {
+	if script.Topics != nil {
+		names, err = script.Topics()
+	}
+	for key := range script.Facts {
+		if name, ok := strings.CutPrefix(key, sqljob.TopicFact("")); ok {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
 var errNoCluster = errors.New("this statement changes the catalog of a cluster: add -m or -t")
 
 // change plans a statement that changes the cluster's catalog, and lets the later statements see its effect. plan
@@ -243,6 +265,7 @@ func (p *Plan) describePlain(c *catalog.Catalog, d catalog.Definition) (catalog.
 	c = c.Clone()
 	c.Set(d)
 	other := p.beside(Script{}, nil, c)
+	other.liveTopics = nil // The name is known to mean the stored table.
 	d.Columns, d.Inputs = nil, nil
 	other.uses = func(name, by string) {
 		if by == d.Name && !slices.Contains(d.Inputs, name) {
@@ -295,36 +318,39 @@ func (p *Plan) beside(script Script, settings map[string]string, c *catalog.Cata
 		return schema, err
 	}
 	other := newPlan(script, settings)
-	other.budget = p.budget
+	other.budget, other.liveTopics = p.budget, p.liveTopics
 	return other
 }
 
 // withDependents plans again what uses the changed tables. It adds the changes that follow, or refuses by name.
 func (p *Plan) withDependents(c *catalog.Catalog, changes []catalog.Change) ([]catalog.Change, error) {
 	next := c.Clone()
-	var affected, edited []string // The latter are plain tables and views, of which jobs have copies.
+	var defined []string
+	edited := map[string]bool{} // plain tables and views, of which jobs have copies
 	for _, change := range changes {
-		if change.To == nil || change.Action == catalog.Keep {
+		// A plain table or view also counts if it is kept, because its readers may not have followed an earlier edit.
+		if change.To == nil || change.Action == catalog.Keep && change.To.Kind == catalog.Materialized {
 			continue
 		}
 		next.Set(*change.To)
-		affected = append(affected, c.Downstream(change.Name)...)
-		if change.To.Kind != catalog.Materialized {
-			edited = append(edited, change.Name)
-		}
+		defined, edited[change.Name] = append(defined, change.Name), change.To.Kind != catalog.Materialized
+	}
+	affected := map[string]bool{}
+	for _, name := range c.Downstream(defined...) {
+		affected[name] = true
+	}
+	for _, change := range changes {
+		delete(affected, change.Name)
 	}
 	if err := next.Sort(); err != nil {
 		return nil, err
 	}
 	for _, t := range slices.Clone(next.Tables) {
-		named := slices.ContainsFunc(changes, func(change catalog.Change) bool { return change.Name == t.Name })
-		if named || !slices.Contains(affected, t.Name) {
+		if !affected[t.Name] {
 			continue
 		}
-		follows := slices.ContainsFunc(t.Inputs, func(name string) bool { return slices.Contains(edited, name) })
-		if follows && t.Kind != catalog.Materialized {
-			edited = append(edited, t.Name)
-		}
+		follows := slices.ContainsFunc(t.Inputs, func(name string) bool { return edited[name] })
+		edited[t.Name] = follows && t.Kind != catalog.Materialized
 		change, err := p.planAgain(next, &t, follows)
 		if err != nil {
 			return nil, fmt.Errorf("the edit would break %s: %w", &t, err)

@@ -1,0 +1,171 @@
+package session_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/flink-go/flink-go/internal/control/sqljob"
+	"github.com/flink-go/flink-go/internal/sql/session"
+)
+
+// apply returns the changes for which a project needs requests, or its error.
+func (c *cluster) apply(dir string, files ...string) string {
+	project := session.Project{Name: "shop", Dir: dir, Settings: map[string]string{"parallelism.default": "1"}}
+	for i, text := range files {
+		project.Scripts = append(project.Scripts, session.Script{Name: fmt.Sprint(i), Text: []byte(text)})
+	}
+	steps, err := project.Plan(shipped(c.stored))
+	if err != nil {
+		return err.Error()
+	}
+	var done []string
+	for _, step := range steps {
+		if c.stored.Settled(step.Changes[0]) {
+			continue
+		}
+		some, err := c.accept(step)
+		if err != nil {
+			return err.Error()
+		}
+		done = append(done, some...)
+	}
+	return strings.Join(done, "|")
+}
+
+func TestRepeatedEditReachesAReaderThatHasNotFollowed(t *testing.T) {
+	const alter = "ALTER VIEW paid AS SELECT * FROM orders WHERE amount > 1"
+	c := newCluster(t)
+	c.expect(inCluster(), orders+paid+totals, "create orders|create paid|create totals")
+	before := c.stored.Find("totals").Definition
+	c.expect(inCluster(), alter, "alter paid|refill totals")
+	c.stored.Set(before) // The refill was refused.
+	c.expect(inCluster(), alter, "keep paid|refill totals", alter, "keep paid")
+
+	c = newCluster(t)
+	c.apply("", orders, paid)
+	c.expect(inCluster(), totals, "create totals")
+	before = c.stored.Find("totals").Definition
+	for _, want := range []string{"alter paid|refill totals", "refill totals"} {
+		c.stored.Set(before)
+		if got := c.apply("", orders, strings.Replace(paid, "> 0", "> 1", 1)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestSettingsThatHaveChangedRowsRefill(t *testing.T) {
+	for _, edit := range [][4]string{
+		{"state.ttl", "1 h", "0", "refill"}, {"state.ttl", "1 h", "60 min", "migrate"},
+		{"on-error", "skip", "fail", "refill"}, {"on-error", "fail", "skip", "migrate"},
+		{"sink.not-null-enforcer", "DROP", "ERROR", "refill"}, {"overflow", "report", "error", "refill"},
+		{"sink.type-length-enforcer", "IGNORE", "ERROR", "refill"}, {"source.idle-timeout", "1 s", "0", "refill"},
+		{"sink.upsert-materialize", "NONE", "AUTO", "refill"}, {"batch-rows", "1", "2", "migrate"},
+	} {
+		set := func(value string) string { return fmt.Sprintf("SET 'table.exec.%s' = '%s';", edit[0], value) }
+		c := newCluster(t)
+		c.expect(inCluster(), orders+paid+set(edit[1])+totals, "create orders|create paid|create totals")
+		c.expect(inCluster(), set(edit[2])+orAlter+perUser, edit[3]+" totals")
+	}
+	c := newCluster(t)
+	c.expect(inCluster(), orders+paid+totals, "create orders|create paid|create totals")
+	c.expect(inCluster(), "SET 'table.exec.state.ttl' = '0 s'; SET 'table.exec.overflow' = 'report';"+orAlter+perUser,
+		"migrate totals")
+	c.expect(inCluster(), "SET 'table.exec.state.ttl' = '1 h';"+orAlter+perUser, "refill totals")
+	c.expect(inCluster(), "ALTER MATERIALIZED TABLE totals"+perUser, "keep totals") // It keeps its settings.
+	c.expect(inCluster(), orAlter+perUser, "refill totals")
+}
+
+func TestAnotherDatabaseUserRefills(t *testing.T) {
+	newCluster(t).expect(inCluster(),
+		"CREATE TABLE a (n INT) WITH ('connector' = 'jdbc', 'url' = 'jdbc:postgresql://db/d?user=${env:A}', "+
+			"'table-name' = 'a');"+
+			"CREATE MATERIALIZED TABLE m WITH ('connector' = 'blackhole') AS SELECT n FROM a", "create a|create m",
+		"ALTER TABLE a SET ('url' = 'jdbc:postgresql://db/d?user=${env:B}')", "alter a|refill m",
+		"ALTER TABLE a SET ('username' = '${env:C}')", "alter a|refill m",
+		"ALTER TABLE a SET ('password' = '${env:P}')", "alter a|migrate m",
+	)
+}
+
+func TestWorkersReplayDefinitionsUnderTheirOwnSettings(t *testing.T) {
+	c := newCluster(t)
+	c.expect(inCluster(), "CREATE TEMPORARY TABLE a (n INT, f STRING METADATA FROM 'file.name' VIRTUAL) WITH ("+
+		"'connector' = 'filesystem', 'path' = '/in', 'format' = 'csv', 'source.monitor-interval' = '1 s');"+
+		"CREATE TEMPORARY VIEW v AS SELECT * FROM a;"+
+		"SET 'table.column-expansion-strategy' = 'EXCLUDE_ALIASED_VIRTUAL_METADATA_COLUMNS';"+
+		"CREATE MATERIALIZED TABLE m AS SELECT DISTINCT n, f FROM v", "create m")
+	spec := sqljob.Maintaining(&c.stored.Find("m").Definition)
+	if _, err := session.JobAt(spec.Script, spec.Settings, 0); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestNameOfATopicAndOfAStoredTable(t *testing.T) {
+	c := newCluster(t)
+	live := func(s *session.Script) *session.Script {
+		s.Topics = func() ([]string, error) { return []string{"a", "totals"}, nil }
+		return s
+	}
+	c.expect(live(inCluster()), numbers("a", 1)+numbers("b", 2)+orders+paid+totals+"SELECT * FROM a",
+		"create a|create b|create orders|create paid|create totals|1")
+	for script, want := range map[string]string{
+		"SELECT * FROM a":                          "!write cluster.`a` for the table, or declare the topic",
+		"CREATE TABLE copy LIKE a":                 "!'topic' = 'a'",
+		"SELECT * FROM cluster.a; SELECT * FROM b": "1|2",
+		numbers("a", 3) + "SELECT * FROM a":        "3",
+		"CREATE VIEW v AS SELECT * FROM totals":    "",
+
+		"CREATE MATERIALIZED TABLE m AS SELECT DISTINCT n FROM a": "!both a topic and a table",
+	} {
+		c.expect(live(new(session.Script)), script, want)
+	}
+	// The gateway passes topics as facts.
+	c.expect(&session.Script{Facts: map[string]string{sqljob.TopicFact("a"): "{}"}}, "SELECT * FROM a", "!both a topic")
+}
+
+func TestScriptInASubfolderIsNotDropped(t *testing.T) {
+	c, dir := newCluster(t), t.TempDir()
+	c.apply(dir, orders, paid, totals)
+	moved := filepath.Join(dir, "marts", "daily", "totals.sql")
+	if err := os.MkdirAll(filepath.Dir(moved), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range [][2]string{{totals, moved}, {totals + "(", moved}, {"SELECT * FROM totals", "drop totals"}} {
+		if err := os.WriteFile(moved, []byte(file[0]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := c.apply(dir, orders, paid); !strings.Contains(got, file[1]) {
+			t.Errorf("with %s: got %s, want %s", file[0], got, file[1])
+		}
+	}
+}
+
+func TestUnchangedProjectNeedsNoRequest(t *testing.T) {
+	c, files := newCluster(t), []string{large, totals, paid, orders}
+	c.apply("", files...)
+	if got := c.apply("", files...); got != "" || len(c.stored.Tables) != len(files) {
+		t.Errorf("got %q with %d tables", got, len(c.stored.Tables))
+	}
+}
+
+func BenchmarkPlanOfAnUnchangedProject(b *testing.B) {
+	project := session.Project{Name: "shop"}
+	for i := range 1000 {
+		text := fmt.Sprintf("CREATE MATERIALIZED TABLE t%d AS SELECT DISTINCT usr FROM orders", i)
+		project.Scripts = append(project.Scripts, session.Script{Name: fmt.Sprint(i), Text: []byte(text)})
+	}
+	project.Scripts = append(project.Scripts, session.Script{Name: "orders", Text: []byte(orders)})
+	stored := newCluster(nil).stored
+	steps, err := project.Plan(stored)
+	for _, step := range steps {
+		stored.Set(*step.Changes[0].To)
+	}
+	for err == nil && b.Loop() {
+		_, err = project.Plan(stored)
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+}
