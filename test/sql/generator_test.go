@@ -158,7 +158,8 @@ func (g *generator) relation(depth int) string {
 	case 1, 2:
 		keys := g.one("%[1]s.a", "%[1]s.a", "%[1]s.a, %[1]s.b", "%[1]s.a, ROLLUP (%[1]s.b, %[1]s.s)")
 		return fmt.Sprintf("SELECT %s FROM %s GROUP BY %s%s", items(l+".a", g.aggregate(l), g.one("MIN(", "MAX(")+l+".s)"),
-			from, fmt.Sprintf(keys, l), g.one("", "", " HAVING "+g.aggregate(l)+" > 1"))
+			from, fmt.Sprintf(keys, l), g.one("", "", " HAVING "+g.aggregate(l)+" > 1",
+				fmt.Sprintf(" HAVING COUNT(DISTINCT %[1]s.s) <= COUNT(DISTINCT %[1]s.b)", l)))
 	case 3, 4:
 		other, r := g.input(depth)
 		return fmt.Sprintf("SELECT %s FROM %s %s JOIN %s ON %s%s", g.projection(l, r), from,

@@ -68,4 +68,6 @@ func TestAvroTablesAndDebeziumMetadata(t *testing.T) {
 	}
 }
 
-func metaColumn(name string, t types.Type, key string) Column { return Column{Name: name, Type: t, Metadata: key} }
+func metaColumn(name string, t types.Type, key string) Column {
+	return Column{Name: name, Type: t, Metadata: key}
+}

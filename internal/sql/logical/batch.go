@@ -70,6 +70,9 @@ type batchOptimizer struct {
 
 // finish completes a plan whose conditions are pushed down.
 func (o *batchOptimizer) finish(n *Node) (_ *Node, err error) {
+	if o.rewrites && o.Share {
+		n = rewrite(n, distinctApart)
+	}
 	n = rewrite(n, func(n *Node) *Node {
 		op, ok := n.Op.(reuse)
 		if !ok || err != nil {
