@@ -81,31 +81,31 @@ func convert(t *testing.T, writer, reader *schema, goType reflect.Type, message 
 }
 
 func goTypeOf(n *node) reflect.Type {
-	switch others := n.nonNull(); {
-	case n.kind == "union" && len(others) == 1:
+	switch others := nonNull(n); {
+	case n.Kind == "union" && len(others) == 1:
 		return reflect.PointerTo(goTypeOf(others[0]))
-	case n.kind == "union":
+	case n.Kind == "union":
 		return reflect.TypeFor[any]()
-	case n.kind == "array":
-		return reflect.SliceOf(goTypeOf(n.elem))
-	case n.kind == "map":
-		return reflect.MapOf(reflect.TypeFor[string](), goTypeOf(n.elem))
-	case n.kind == "record":
+	case n.Kind == "array":
+		return reflect.SliceOf(goTypeOf(n.Parts[0]))
+	case n.Kind == "map":
+		return reflect.MapOf(reflect.TypeFor[string](), goTypeOf(n.Parts[0]))
+	case n.Kind == "record":
 		var fields []reflect.StructField
-		for i, f := range n.Fields {
-			tag := reflect.StructTag(fmt.Sprintf("avro:%q", f.Name))
-			fields = append(fields, reflect.StructField{Name: strings.ToUpper(f.Name), Type: goTypeOf(n.fields[i]), Tag: tag})
+		for i, name := range n.Names {
+			tag := reflect.StructTag(fmt.Sprintf("avro:%q", name))
+			fields = append(fields, reflect.StructField{Name: strings.ToUpper(name), Type: goTypeOf(n.Parts[i]), Tag: tag})
 		}
 		return reflect.StructOf(fields)
-	case n.logical == "decimal":
+	case n.Logical == "decimal":
 		return reflect.TypeFor[big.Rat]()
-	case n.logical != "":
+	case n.Logical != "":
 		return reflect.TypeFor[time.Time]()
 	default:
 		return reflect.TypeOf(map[string]any{
 			"boolean": false, "int": int32(0), "long": int64(0), "float": float32(0), "double": 0.0, "string": "",
 			"enum": "", "bytes": []byte{}, "fixed": []byte{},
-		}[n.kind])
+		}[n.Kind])
 	}
 }
 
