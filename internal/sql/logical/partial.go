@@ -160,8 +160,10 @@ func (e *estimator) partialBelowRows(n *Node, rows [][]*expr.Expr, s partialSite
 	in, below, read := n.Inputs[0], s, sortedSet(mapped(s.arguments, ColumnsOf)...)
 	below.needed = nil
 	for _, row := range rows {
-		varies := func(x *expr.Expr) bool { return !x.Deterministic() }
-		if slices.ContainsFunc(row, varies) ||
+		// What is needed will be computed once for many rows, each of which a failure should report.
+		perRow := func(x *expr.Expr) bool { return !movable(x) }
+		if slices.ContainsFunc(pick(row, s.needed), perRow) ||
+			slices.ContainsFunc(pick(row, read), func(x *expr.Expr) bool { return !x.Deterministic() }) ||
 			!slices.EqualFunc(pick(row, read), pick(rows[0], read), (*expr.Expr).Equal) {
 			return placement{}
 		}
@@ -192,7 +194,7 @@ func (e *estimator) partialBelowJoin(n *Node, j Join, input int, s partialSite) 
 	to := from + len(in.Columns)
 	stays := func(x *expr.Expr) bool { return !movable(x) || !within(x, from, to) }
 	if j.Kind.Pads(1-input) || input == 1 && !j.Kind.Pairs() || j.Kind == Mark ||
-		j.Condition != nil && !j.Condition.Deterministic() || slices.ContainsFunc(s.arguments, stays) {
+		j.Condition != nil && !movable(j.Condition) || slices.ContainsFunc(s.arguments, stays) {
 		return placement{}
 	}
 	below := s
