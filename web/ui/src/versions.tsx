@@ -9,6 +9,7 @@ interface Version {
   number: number;
   program: string;
   sha256: string;
+  scriptSha256?: string;
   since: number;
 }
 
@@ -53,7 +54,7 @@ export function VersionsView({ id, running }: { id: string; running: boolean }) 
                 <td>{r.number}</td>
                 <td>{status}</td>
                 <td class="wrap">{r.program}</td>
-                <td><code title={r.sha256}>{r.sha256.slice(0, 12)}</code></td>
+                <td><code title={r.scriptSha256 ?? r.sha256}>{(r.scriptSha256 ?? r.sha256).slice(0, 12)}</code>{r.scriptSha256 && " of the script"}</td>
                 <td class="one">{time(r.since)}</td>
               </tr>
             ))}
