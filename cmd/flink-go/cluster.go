@@ -68,7 +68,8 @@ func newClusterStart(a *app) *cobra.Command {
 			case t != "":
 				return a.hostedStart(c.Context(), t, taskManagers, slots, asJSON)
 			}
-			if !slices.ContainsFunc([]string{"jobmanagers", "taskmanagers", "slots"}, c.Flags().Changed) && a.letGrow() {
+			sized := slices.ContainsFunc([]string{"jobmanagers", "taskmanagers", "slots"}, c.Flags().Changed)
+			if !sized && a.letGrow() {
 				slots = 1
 			}
 			return a.clusterStart(c.Context(), jobManagers, taskManagers, slots, asJSON)

@@ -47,7 +47,8 @@ published version, the sources in a release archive, or a clone. Existing files 
 	}
 	c.Flags().StringVar(&module, "module", "", "module `path` (default: the name of the directory)")
 	c.Flags().StringVar(&source, "source", "", "`directory` of a flink-go clone to depend on")
-	c.Flags().BoolVar(&sql, "sql", false, "create materialized tables with tests and sample data, which need no Go toolchain")
+	c.Flags().BoolVar(&sql, "sql", false,
+		"create materialized tables with tests and sample data, which need no Go toolchain")
 	return c
 }
 
@@ -67,8 +68,8 @@ func (a *app) initSQL(dir string) error {
 	if err := createFiles(dir, files, func() error { return nil }); err != nil {
 		return err
 	}
-	a.say("Created a SQL project. Next:\n  cd %s\n  flink-go sql test\n  flink-go cluster start\n  flink-go sql apply .\n"+
-		"  flink-go sql -t remote -e 'SELECT * FROM popular'", shellQuote(dir))
+	a.say("Created a SQL project. Next:\n  cd %s\n  flink-go sql test\n  flink-go cluster start\n"+
+		"  flink-go sql apply .\n  flink-go sql -t remote -e 'SELECT * FROM popular'", shellQuote(dir))
 	return nil
 }
 

@@ -23,7 +23,8 @@ func checkJob(ctx context.Context, next *session.Job, c *sqljob.Check) *session.
 	}
 	return &session.Job{Name: "Check of " + next.Name, Build: func(env *stream.Env) {
 		env.RestartStrategy(stream.NoRestart())
-		stream.Discard(stream.From(env, stream.Source[string]{Name: "Check", Bounded: true, Parallelism: 1, Open: open}))
+		source := stream.Source[string]{Name: "Check", Bounded: true, Parallelism: 1, Open: open}
+		stream.Discard(stream.From(env, source))
 	}}
 }
 
@@ -51,7 +52,9 @@ func checkMaterialized(ctx context.Context, next *session.Job, c *sqljob.Check) 
 		return found.URL, err
 	}
 	r := new(refillReport)
-	err = r.judge(ctx, old, next, func(read func(*checkpoint.Metadata) error) error { return readLatest(ctx, latest, read) })
+	err = r.judge(ctx, old, next, func(read func(*checkpoint.Metadata) error) error {
+		return readLatest(ctx, latest, read)
+	})
 	if r.OK {
 		return sqljob.Verdict{Refill: next.Script.Refill}, err
 	}

@@ -58,7 +58,8 @@ func await(ctx context.Context, c *rest.Client, change catalog.Change, warn func
 		if err == nil {
 			answered = time.Now()
 			var t rest.CatalogTable
-			if i := slices.IndexFunc(all.Tables, func(t rest.CatalogTable) bool { return t.Name == change.Name }); i >= 0 {
+			i := slices.IndexFunc(all.Tables, func(t rest.CatalogTable) bool { return t.Name == change.Name })
+			if i >= 0 {
 				t = all.Tables[i]
 			}
 			busy := slices.Contains([]string{"ALTERING", "SUSPENDING", "DROPPING"}, t.Status)

@@ -220,11 +220,13 @@ func (c *Catalog) define(t *Table, change Change) error {
 
 func (c *Catalog) edit(t *Table, e Edit) error {
 	if t.Run.HasState() && (t.Run.Ended != "" || t.Run.Want == Suspended) {
-		return fmt.Errorf("%s does not run, so it cannot be altered: RESUME it first, or drop it and create it again", t)
+		return fmt.Errorf("%s does not run, so it cannot be altered: RESUME it first, or drop it and create it "+
+			"again", t)
 	}
 	for _, name := range c.Downstream(t.Name) { // A job also subscribes through views.
 		if lost := t.takesAway(&e.To, c.Find(name).Job.Subscribes); lost != "" {
-			return fmt.Errorf("%s is read by %s, whose job needs %s: keep that, or change or drop %[2]s first", t, name, lost)
+			return fmt.Errorf("%s is read by %s, whose job needs %s: keep that, or change or drop %[2]s first",
+				t, name, lost)
 		}
 	}
 	t.Run.Edit, t.Run.Reason = &e, ""

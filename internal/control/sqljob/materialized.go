@@ -11,7 +11,7 @@ import (
 	"github.com/flink-go/flink-go/internal/engine/refill"
 )
 
-// MaintainsFact marks the script of a materialized table's job. There its statement is that job, and changes no catalog.
+// MaintainsFact marks the script of a materialized table's job. There its statement is that job, and no change.
 const MaintainsFact = "maintains"
 
 // UseCluster is the Definitions of a session that begins in the cluster's catalog.

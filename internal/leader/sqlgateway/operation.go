@@ -190,7 +190,8 @@ func (o *Operation) start(statement Statement) (rows []byte, err error) {
 	o.warn(append(o.s.unreported, a.Warnings()...))
 	o.s.unreported = nil
 	if a.Change != nil {
-		if err := sqlcluster.Change(o.ctx, g.cfg.Client, *a.Change, func(w string) { o.warn([]string{w}) }); err != nil {
+		warn := func(text string) { o.warn([]string{text}) }
+		if err := sqlcluster.Change(o.ctx, g.cfg.Client, *a.Change, warn); err != nil {
 			return nil, &Mistake{err.Error()}
 		}
 	}

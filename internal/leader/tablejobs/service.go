@@ -139,7 +139,8 @@ func (s *Service) checkTopics(ctx context.Context, before *catalog.Catalog, r ca
 			continue
 		}
 		if status, err := s.cfg.Client.Status(ctx, topics[i].Job); err != nil || !status.Terminal() {
-			return Refusal{fmt.Errorf("job %s publishes the topic %s: use another name", topics[i].Job, change.To.Topic)}
+			return Refusal{fmt.Errorf("job %s publishes the topic %s: use another name", topics[i].Job,
+				change.To.Topic)}
 		}
 	}
 	return nil

@@ -39,7 +39,8 @@ func (s *Service) observe(ctx context.Context, r catalog.Run, jobs []rest.JobOve
 	if i := slices.IndexFunc(jobs, func(o rest.JobOverview) bool { return o.ID == r.Job }); i >= 0 {
 		tasks := jobs[i].Tasks
 		j = job{exists: true, status: jobs[i].State}
-		j.runs = j.status == core.JobRunning && tasks["running"] > 0 && tasks["running"]+tasks["finished"] == tasks["total"]
+		j.runs = j.status == core.JobRunning && tasks["running"] > 0 &&
+			tasks["running"]+tasks["finished"] == tasks["total"]
 	}
 	if j.runs && r.Directory != "" && r.Edit == nil {
 		return j, nil
@@ -106,7 +107,8 @@ func (s *Service) do(ctx context.Context, t catalog.Table, j job, what step) err
 	case checkpoint:
 		return s.trigger(ctx, &pb.TriggerCheckpointRequest{JobId: t.Run.Job.Bytes(), Kind: "checkpoint"})
 	case stop:
-		in, key := &pb.TriggerCheckpointRequest{JobId: t.Run.Job.Bytes(), Kind: "stop"}, conf.ExecutionCheckpointingSavepointDir
+		in := &pb.TriggerCheckpointRequest{JobId: t.Run.Job.Bytes(), Kind: "stop"}
+		key := conf.ExecutionCheckpointingSavepointDir
 		if in.Directory = cmp.Or(t.Job.Runtime[key.Key], key.Get(s.cfg.Conf)); in.GetDirectory() == "" {
 			in.Directory = t.Run.Directory
 		} else {

@@ -63,7 +63,8 @@ type Binder struct {
 // New returns a Binder for one job.
 func New(c *Catalog, s Settings) *Binder {
 	return &Binder{
-		catalog: c, settings: s, sources: map[sourceKey]*logical.Node{}, topics: map[string]*object{}, database: c.current,
+		catalog: c, settings: s, sources: map[sourceKey]*logical.Node{}, topics: map[string]*object{},
+		database: c.current,
 	}
 }
 

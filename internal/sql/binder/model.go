@@ -140,7 +140,8 @@ func ModelDefinition(m *syntax.CreateModel) string {
 		text = "CREATE TEMPORARY MODEL "
 	}
 	return text + quotedPath(m.Name) + "\nINPUT (" + columns(m.Inputs) + ")\nOUTPUT (" +
-		columns(m.Outputs) + ")" + commentClause(m.Comment, syntax.MaskSecrets) + withClause(m.Options, syntax.MaskSecrets)
+		columns(m.Outputs) + ")" + commentClause(m.Comment, syntax.MaskSecrets) +
+		withClause(m.Options, syntax.MaskSecrets)
 }
 
 // openModel checks the options of the model that an argument names.

@@ -120,8 +120,8 @@ func (b *Binder) chooseScan(at syntax.Pos, t *syntax.CreateTable, options map[st
 	if o := b.topics[t.Name[0]]; b.forClient && o != nil && o.table == t && o.materialized {
 		imply("scan.mode", "snapshot")
 		if o.stored != nil && o.stored.Halted != "" {
-			fail(at, "materialized table %s %s, and only its job has its rows: see SHOW MATERIALIZED TABLES, and RESUME it",
-				t.Name[0], o.stored.Halted)
+			fail(at, "materialized table %s %s, and only its job has its rows: see SHOW MATERIALIZED TABLES, and "+
+				"RESUME it", t.Name[0], o.stored.Halted)
 		}
 	}
 	if !strings.EqualFold(options["scan.mode"], "snapshot") || !followsSource(t) {

@@ -236,7 +236,7 @@ func (p *Plan) scriptStatement(s syntax.Statement) error {
 	}
 	for _, part := range tablesFilledBy(s) {
 		if p.catalog.Persists(part.Body) != nil {
-			return syntax.Errorf(part.Pos, "a statement set cannot change the cluster's catalog: create the table first")
+			return syntax.Errorf(part.Pos, "a statement set cannot change the cluster's catalog: create this first")
 		}
 	}
 	return p.statement(s)

@@ -252,8 +252,8 @@ func (p *Plan) definePlain(c *catalog.Catalog, name, ddl string, isView bool) (c
 	}
 	d, err := p.describePlain(c, d)
 	if err != nil && isView {
-		err = fmt.Errorf("a view of the catalog %s cannot use what lasts only for the session, so write CREATE TEMPORARY "+
-			"VIEW, or store its inputs first: %w", binder.ClusterCatalog, err)
+		err = fmt.Errorf("a view of the catalog %s cannot use what lasts only for the session, so write CREATE "+
+			"TEMPORARY VIEW, or store its inputs first: %w", binder.ClusterCatalog, err)
 	}
 	return d, err
 }
