@@ -2,6 +2,7 @@ package sqlcluster
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -39,7 +40,7 @@ const (
 // start, which is after its submission has returned, so this waits while a new job starts.
 func TopicSchema(ctx context.Context, c *rest.Client, name string) (string, error) {
 	for {
-		starting, err := someJobStarts(ctx, c) // first, so that a job that runs by now has its topic found
+		starting, err := publisherMayStart(ctx, c, name) // first, so that a job that runs by now has its topic found
 		if err != nil {
 			return "", err
 		}
@@ -56,10 +57,19 @@ func TopicSchema(ctx context.Context, c *rest.Client, name string) (string, erro
 	}
 }
 
-// someJobStarts tells whether a streaming job that was just submitted has tasks that do not run yet.
-func someJobStarts(ctx context.Context, c *rest.Client) (bool, error) {
+// publisherMayStart tells whether a streaming job that was just submitted, and may publish a topic, has tasks that do
+// not run yet. Only the topics of materialized tables are known before that.
+func publisherMayStart(ctx context.Context, c *rest.Client, topic string) (bool, error) {
 	jobs, err := c.JobsOverview(ctx)
+	if err != nil {
+		return false, err
+	}
+	stored, _ := c.Catalog(ctx) // Without it, any job may be the publisher.
 	for _, j := range jobs {
+		isOtherTable := func(t rest.CatalogTable) bool { return t.Job == j.ID && t.Topic != topic }
+		if slices.ContainsFunc(stored.Tables, isOtherTable) {
+			continue
+		}
 		total := j.Tasks["total"]
 		runs := total > 0 && j.Tasks["running"]+j.Tasks["finished"] == total
 		if runs || j.State.Terminal() || j.Duration >= startPatience.Milliseconds() {
@@ -70,5 +80,5 @@ func someJobStarts(ctx context.Context, c *rest.Client) (bool, error) {
 			return true, err
 		}
 	}
-	return false, err
+	return false, nil
 }

@@ -17,6 +17,7 @@ func TestTopicOfAJobThatStarts(t *testing.T) {
 	for name, c := range map[string]struct {
 		job    rest.JobOverview
 		stages []rest.Stage
+		topic  string // of the materialized table that the job maintains
 		schema string
 	}{
 		"initializing": {job: rest.JobOverview{State: core.JobInitializing}, schema: "{}"},
@@ -25,6 +26,8 @@ func TestTopicOfAJobThatStarts(t *testing.T) {
 		"failed":       {job: rest.JobOverview{State: core.JobFailed, Tasks: deploying}},
 		"stuck":        {job: rest.JobOverview{State: core.JobRunning, Tasks: deploying, Duration: 61_000}},
 		"staged":       {job: rest.JobOverview{State: core.JobRunning, Tasks: deploying}, stages: make([]rest.Stage, 2)},
+		"its table":    {job: rest.JobOverview{State: core.JobInitializing}, topic: "feed", schema: "{}"},
+		"other table":  {job: rest.JobOverview{State: core.JobInitializing}, topic: "other"},
 	} {
 		c.job.ID = core.NewJobID()
 		var asked atomic.Int32
@@ -34,6 +37,10 @@ func TestTopicOfAJobThatStarts(t *testing.T) {
 			switch r.URL.Path {
 			case "/v1/jobs/overview":
 				answer = rest.JobsOverview{Jobs: []rest.JobOverview{c.job}}
+			case "/v1/catalog":
+				if c.topic != "" {
+					answer = rest.Catalog{Tables: []rest.CatalogTable{{Job: c.job.ID, Topic: c.topic}}}
+				}
 			case "/v1/topics/feed":
 				answer = (rest.Topic{Schema: []byte("{}")})
 				if asked.Add(1) < 3 {
