@@ -22,6 +22,7 @@ func (s *Server) ServeSQL(l net.Listener, serve sqlgateway.Protocol) {
 		h.TLS = s.cfg.Certificates.Web()
 	}
 	h.Tables = tablereader.New(tablereader.InRegistry(s.cfg.Registry, conf.NettyConnectorTopicStorage.Get(s.cfg.Conf)))
+	h.Tables.Diagnose = s.sql.catalog.Diagnose
 	defer h.Tables.Close()
 	serve(s.ctx, l, h)
 }

@@ -17,12 +17,19 @@ import (
 )
 
 const (
-	patience = time.Minute // for a publisher that restarts, or has no checkpoint yet
-	maxIdle  = 8           // connections to a subtask
+	patience          = time.Minute // for a publisher that restarts, or has no checkpoint yet
+	diagnosisInterval = time.Second
+	maxIdle           = 8 // connections to a subtask
 )
+
+// Diagnose says why the publisher of a topic does not run, or returns "". If the cause lasts, a read stops waiting.
+type Diagnose func(ctx context.Context, topic string) (why string, lasts bool)
 
 // Client reads tables. None of its reads is from an earlier checkpoint than one before it.
 type Client struct {
+	// Diagnose, if it is set before the first read, is asked about the reads that fail.
+	Diagnose Diagnose
+
 	locate Locate
 
 	mu     sync.Mutex // also guards the idle connections and the floors of the tables
@@ -136,7 +143,7 @@ func (c *Client) pin(ctx context.Context, t *table) (all []*conn, checkpoint int
 // read repeats an attempt while the publisher may yet answer it.
 func (c *Client) read(ctx context.Context, topic string, attempt func(*table) (*Rows, error)) (*Rows, error) {
 	backoff, began := retry.NewBackoff(5*time.Millisecond, 500*time.Millisecond), time.Now()
-	for {
+	for diagnosed := began; ; {
 		t, err := c.table(ctx, topic)
 		if err == nil {
 			var rows *Rows
@@ -148,7 +155,14 @@ func (c *Client) read(ctx context.Context, topic string, attempt func(*table) (*
 			c.mu.Unlock()
 		}
 		kind := core.KindOf(err)
-		if kind == core.Invalid || kind == core.NotFound || time.Since(began) > patience {
+		givesUp := kind == core.Invalid || kind == core.NotFound || time.Since(began) > patience
+		if c.Diagnose != nil && (givesUp || time.Since(diagnosed) > diagnosisInterval) {
+			diagnosed = time.Now()
+			if why, lasts := c.Diagnose(ctx, topic); why != "" && (givesUp || lasts) {
+				return nil, core.E("", kind, "", errors.New(why))
+			}
+		}
+		if givesUp {
 			return nil, fmt.Errorf("read topic %q: %w", topic, err)
 		}
 		if err := backoff.Wait(ctx); err != nil {

@@ -4,6 +4,7 @@ package tablejobs
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/flink-go/flink-go/core"
@@ -31,6 +32,7 @@ type job struct {
 	version   int
 	switching bool   // an upgrade is in progress
 	failure   string // why it has failed or last restarted
+	repeats   bool   // its operators have failed twice in a row in the same way
 	waiting   string // what it or its upgrade waits for
 
 	latest      string // its newest checkpoint or savepoint, or ""
@@ -182,7 +184,8 @@ func alter(t *catalog.Table, j job, last outcome) step {
 	case last.failed(upgrade) || last.failed(checkpoint):
 		refuse(r, last.failure)
 	case j.status == core.JobRestarting:
-		refuse(r, "its job is restarting: repeat the statement, or drop the table and create it again")
+		refuse(r, "repeat the statement when its job runs, or drop the table and create it again: the job is "+
+			"restarting after "+j.failure)
 	case !j.runs:
 	case r.Directory == "":
 		return checkpoint
@@ -210,8 +213,20 @@ func statusOf(r catalog.Run, j job) (status, reason string) {
 	case j.runs:
 		return "RUNNING", r.Reason
 	case j.failure != "":
-		return "RESTARTING", cmp.Or(j.waiting, j.failure)
+		return "RESTARTING", restartReason(r, j)
 	default:
 		return "STARTING", cmp.Or(j.waiting, r.Reason)
 	}
+}
+
+// restartReason names the failure of a job before what the job waits for, which is mostly the restart itself.
+func restartReason(r catalog.Run, j job) string {
+	parts := []string{r.Reason}
+	if !strings.Contains(r.Reason, j.failure) { // The refusal of an edit may have named it.
+		parts = append(parts, j.failure)
+	}
+	if j.waiting != "" {
+		parts = append(parts, "it waits for "+j.waiting)
+	}
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
 }

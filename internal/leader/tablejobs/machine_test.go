@@ -167,3 +167,18 @@ func TestSavepointsOfUsersAreNeitherClaimedNorDeleted(t *testing.T) {
 		}
 	}
 }
+
+func TestARestartNamesItsFailure(t *testing.T) {
+	j := steady.is(core.JobRestarting).with(func(j *job) { j.waiting = "the restart" })
+	if _, got := statusOf(catalog.Run{}, j); got != "boom; it waits for the restart" {
+		t.Errorf("the reason is %q", got)
+	}
+	edited := catalog.Table{Run: catalog.Run{Version: 1, Directory: "d", Edit: new(catalog.Edit)}}
+	refused, _ := decide(edited, j, outcome{}, core.JobID{})
+	for _, later := range []job{j, steady} {
+		_, got := statusOf(refused.Run, later)
+		if strings.Count(got, "boom") != 1 || !strings.Contains(got, "not applied") {
+			t.Errorf("after an edit, the reason is %q", got)
+		}
+	}
+}

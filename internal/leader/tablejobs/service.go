@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -172,6 +173,27 @@ func (s *Service) List(ctx context.Context) (rest.Catalog, error) {
 		listed.Tables = append(listed.Tables, out)
 	}
 	return listed, nil
+}
+
+// Diagnose is a tablereader.Diagnose for the topics of materialized tables.
+func (s *Service) Diagnose(ctx context.Context, topic string) (why string, lasts bool) {
+	c, err := s.Read(ctx)
+	if err != nil {
+		return "", false
+	}
+	i := slices.IndexFunc(c.Tables, func(t catalog.Table) bool { return t.Topic == topic })
+	jobs, err := s.cfg.Client.JobsOverview(ctx)
+	if i < 0 || err != nil {
+		return "", false
+	}
+	t := &c.Tables[i]
+	j, err := s.observe(ctx, t.Run, jobs)
+	if err != nil || j.runs {
+		return "", false
+	}
+	status, reason := statusOf(t.Run, j)
+	why = strings.TrimSuffix(fmt.Sprintf("%s is %s: %s", t, status, reason), ": ")
+	return why, t.Run.Ended != "" || j.repeats && t.Run.Edit == nil
 }
 
 // attempt is a step of a table. Only its own goroutine sets last, before it closes done.

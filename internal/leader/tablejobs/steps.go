@@ -59,6 +59,9 @@ func (s *Service) observe(ctx context.Context, r catalog.Run, jobs []rest.JobOve
 	if f := details.Failure; f != nil {
 		j.failure = clip.Text(f.Message, maxReason)
 	}
+	if all := details.Exceptions; len(all) > 1 {
+		j.repeats = all[0].Kind == core.UserCode.String() && all[0].Message == all[1].Message
+	}
 	if v := details.Versions; v != nil {
 		j.version, j.switching = v.Current.Number, v.Pending != nil || v.Refill != nil
 		if v.Refill != nil {

@@ -36,15 +36,15 @@ func (p *pipeline) serveReads(s *Snapshots) func(context.Context, *stream.Runtim
 		var table *serving.Table
 		var refusal string
 		s.change(sink.SubtaskIndex(), func(r *snapshotRequest) { table, refusal = r.table, s.refusal })
-		if refusal != "" {
-			return serving.Refuse(conn, refusal)
-		}
 		w := &tablewire.Welcome{
 			Topic: p.topic, Job: sink.JobID(), Subtask: sink.SubtaskIndex(), Parallelism: sink.Parallelism(),
 			Groups: sink.MaxParallelism(), Key: p.PrimaryKey,
 		}
 		for _, c := range p.Columns {
 			w.Columns = append(w.Columns, tablewire.Column{Name: c.Name, Type: c.Type.String()})
+		}
+		if refusal != "" {
+			return serving.Refuse(conn, w, refusal)
 		}
 		return table.Serve(ctx, conn, w)
 	}

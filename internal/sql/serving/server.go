@@ -38,7 +38,37 @@ var (
 )
 
 // Refuse tells a client that the topic cannot be read.
-func Refuse(conn io.Writer, why string) error { return report(conn, &failure{tablewire.Refused, why}) }
+func Refuse(conn io.ReadWriter, w *tablewire.Welcome, why string) error {
+	return refuse(conn, w, &failure{tablewire.Refused, why})
+}
+
+// refuse welcomes a client and refuses its first request. So a client that expects an earlier owner of the port does
+// not take the refusal for one of its own topic.
+func refuse(conn io.ReadWriter, w *tablewire.Welcome, f *failure) error {
+	err := welcome(conn, w)
+	if err == nil {
+		_, _, err = readRequest(conn)
+	}
+	if err == nil {
+		return report(conn, f)
+	} else if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+func welcome(conn io.Writer, w *tablewire.Welcome) error {
+	payload, err := json.Marshal(w)
+	if err == nil {
+		_, err = conn.Write(frame.Append(nil, frame.Header{Kind: frame.Answer}, payload))
+	}
+	return err
+}
+
+func readRequest(conn io.Reader) (frame.Header, []byte, error) {
+	var head [frame.HeaderSize]byte
+	return frame.Read(conn, &head, frame.MaxControl, func(h *frame.Header) []byte { return make([]byte, h.Length) })
+}
 
 func report(conn io.Writer, f *failure) error {
 	_, err := conn.Write(frame.Append(nil, frame.Header{Kind: frame.Close, Flags: f.kind}, []byte(f.text)))
@@ -60,14 +90,11 @@ func (t *Table) Serve(ctx context.Context, conn io.ReadWriter, w *tablewire.Welc
 		return report(conn, errStarting)
 	}
 	if !t.exactlyOnce {
-		return report(conn, errInexact)
+		return refuse(conn, w, errInexact)
 	}
 	s := &session{table: t, conn: conn}
 	defer t.task.Run(s.unpin)
-	welcome, err := json.Marshal(w)
-	if err == nil {
-		_, err = conn.Write(frame.Append(nil, frame.Header{Kind: frame.Answer}, welcome))
-	}
+	err := welcome(conn, w)
 	for err == nil {
 		err = s.answer(ctx)
 	}
@@ -80,9 +107,7 @@ func (t *Table) Serve(ctx context.Context, conn io.ReadWriter, w *tablewire.Welc
 }
 
 func (s *session) answer(ctx context.Context) error {
-	var head [frame.HeaderSize]byte
-	h, key, err := frame.Read(s.conn, &head, frame.MaxControl,
-		func(h *frame.Header) []byte { return make([]byte, h.Length) })
+	h, key, err := readRequest(s.conn)
 	if err != nil {
 		return err
 	}

@@ -202,8 +202,12 @@ func TestNothingIsKeptWithoutReadersOrAlignment(t *testing.T) {
 
 func TestClientsAreRefusedUnlessCheckpointsAreExactlyOnce(t *testing.T) {
 	var conn bytes.Buffer
-	if err := newModel(1, 20).table.Serve(t.Context(), &conn, new(tablewire.Welcome)); err != nil {
+	conn.Write(frame.Append(nil, frame.Header{Kind: frame.Answer, Flags: tablewire.Pin}, nil))
+	if err := newModel(1, 20).table.Serve(t.Context(), &conn, &tablewire.Welcome{Topic: "mine"}); err != nil {
 		t.Fatal(err)
+	}
+	if _, text, err := tablewire.Read(&conn); err != nil || !bytes.Contains(text, []byte("mine")) {
+		t.Errorf("the refusal does not say whose it is: %s, %v", text, err)
 	}
 	if h, text, err := tablewire.Read(&conn); err != nil || h.Kind != frame.Close || string(text) != errInexact.text {
 		t.Errorf("got %+v, %s, %v", h, text, err)
