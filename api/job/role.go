@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"sync/atomic"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/flink-go/flink-go/internal/control/jobbinary"
 	"github.com/flink-go/flink-go/internal/control/keygroups"
 	"github.com/flink-go/flink-go/internal/control/resume"
+	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/runtime/worker"
 )
 
@@ -162,6 +164,9 @@ func (r *role) translate(sg *graph.StreamGraph) (*graph.Compiled, error) {
 
 // fingerprint records in job what its operators captured, which client and workers must agree on.
 func fingerprint(sg *graph.StreamGraph, job *graph.JobGraph) {
+	if filepath.Base(os.Args[0]) == sqljob.ProgramName { // The SQL planner creates its operators, in a fixed order.
+		return
+	}
 	var err error
 	if job.Program.Captures, err = captures.Fingerprint(sg); err != nil {
 		job.Warnings = append(job.Warnings, err.Error())
