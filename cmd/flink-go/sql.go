@@ -210,7 +210,12 @@ func (s *sqlClient) change(ctx context.Context, r catalog.Request) error {
 	if err := s.cluster.connect(ctx); err != nil {
 		return err
 	}
-	return sqlcluster.Change(ctx, s.cluster.client, r, s.warn)
+	err := sqlcluster.Change(ctx, s.cluster.client, r, s.warn)
+	if _, continues := errors.AsType[*sqlcluster.UnfinishedError](err); continues {
+		s.warn(err.Error())
+		return ctx.Err()
+	}
+	return err
 }
 
 func (s *sqlClient) runJob(ctx context.Context, j *session.Job) error {

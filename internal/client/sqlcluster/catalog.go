@@ -31,6 +31,24 @@ func Catalog(ctx context.Context, c *rest.Client) (*catalog.Catalog, error) {
 	return catalog.Decode(content)
 }
 
+// UnfinishedError is that of a Change whose caller has given up. It says what the cluster does regardless.
+type UnfinishedError struct{ text string }
+
+func (e *UnfinishedError) Error() string { return e.text }
+
+// unfinished describes a stored change whose end nobody has awaited.
+func unfinished(change catalog.Change) error {
+	what := "the change of materialized table %s is stored, and the leader continues it: see SHOW MATERIALIZED " +
+		"TABLES, or end it with DROP MATERIALIZED TABLE %[1]s"
+	if change.Action == catalog.Create {
+		what = "materialized table %s is stored, and the leader continues to start it: see SHOW MATERIALIZED TABLES, " +
+			"or remove it with DROP MATERIALIZED TABLE %[1]s"
+	} else if change.Action == catalog.Drop {
+		what = "the drop of %s is stored, and the leader continues it"
+	}
+	return &UnfinishedError{fmt.Sprintf(what, change.Name)}
+}
+
 // Change stores a request, and waits until the jobs have followed it. They also do if the caller gives up.
 func Change(ctx context.Context, c *rest.Client, r catalog.Request, warn func(string)) error {
 	if len(r.Changes) == 0 {
@@ -40,7 +58,9 @@ func Change(ctx context.Context, c *rest.Client, r catalog.Request, warn func(st
 	if err == nil {
 		err = c.ChangeCatalog(ctx, planned)
 	}
-	if err != nil {
+	if err != nil && ctx.Err() != nil {
+		return &UnfinishedError{"the change may have been stored: see SHOW TABLES and SHOW MATERIALIZED TABLES"}
+	} else if err != nil {
 		return err
 	}
 	for _, change := range r.Changes {
@@ -69,8 +89,8 @@ func await(ctx context.Context, c *rest.Client, change catalog.Change, warn func
 		} else if time.Since(answered) > catalogPatience {
 			return fmt.Errorf("the change of table %s may still be in progress: %w", change.Name, err)
 		}
-		if err := backoff.Wait(ctx); err != nil {
-			return err
+		if backoff.Wait(ctx) != nil {
+			return unfinished(change)
 		}
 	}
 }

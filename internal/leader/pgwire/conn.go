@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/flink-go/flink-go/internal/client/sqlcluster"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/leader/sqlgateway"
 )
@@ -180,10 +181,13 @@ func (c *conn) timed(ctx context.Context, step func(context.Context) error) erro
 		defer stop()
 	}
 	err := step(ctx)
-	if err != nil && ctx.Err() != nil {
-		return context.Cause(ctx)
+	if err == nil || ctx.Err() == nil {
+		return err
 	}
-	return err
+	if left, ok := errors.AsType[*sqlcluster.UnfinishedError](err); ok {
+		return refuse("57014", "%v, but %v", context.Cause(ctx), left)
+	}
+	return context.Cause(ctx)
 }
 
 func (c *conn) handle(ctx context.Context, message pgproto3.FrontendMessage) error {

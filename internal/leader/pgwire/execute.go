@@ -160,7 +160,11 @@ func (c *conn) submit(ctx context.Context, p *portal) (_ *result, err error) {
 		return nil, err
 	}
 	var page sqlgateway.Result
-	if err = o.Wait(ctx); err == nil {
+	if err = o.Wait(ctx); ctx.Err() != nil && !p.isQuery() { // Only the operation knows what it has stored by now.
+		o.Cancel()
+		err = o.Wait(context.WithoutCancel(ctx))
+	}
+	if err == nil {
 		page, err = o.Fetch(0, sqljob.FormatPacked)
 	}
 	if err != nil || !page.Query {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"regexp"
 	"slices"
@@ -150,7 +151,9 @@ func (o *Operation) run(statement Statement) {
 	g := o.s.g
 	rows, err := o.start(statement)
 	g.mu.Lock()
-	if err != nil {
+	if _, continues := errors.AsType[*sqlcluster.UnfinishedError](err); continues && o.err != nil {
+		o.err = fmt.Errorf("%w, but %w", o.err, err)
+	} else if err != nil {
 		o.end(Failed, err)
 	} else if o.status == Running {
 		o.status, o.rows = Finished, rows
@@ -191,7 +194,10 @@ func (o *Operation) start(statement Statement) (rows []byte, err error) {
 	o.s.unreported = nil
 	if a.Change != nil {
 		warn := func(text string) { o.warn([]string{text}) }
-		if err := sqlcluster.Change(o.ctx, g.cfg.Client, *a.Change, warn); err != nil {
+		err := sqlcluster.Change(o.ctx, g.cfg.Client, *a.Change, warn)
+		if err != nil && o.ctx.Err() != nil {
+			return nil, err
+		} else if err != nil {
 			return nil, &Mistake{err.Error()}
 		}
 	}
