@@ -97,7 +97,7 @@ func (a *app) hostedStop(ctx context.Context, t target, savepoint bool, director
 	if err != nil && core.KindOf(err) != core.NotFound {
 		return err
 	}
-	var jobs []endedJob
+	var ended stopped
 	if err == nil {
 		if err := a.hosted.CheckStoppable(); err != nil {
 			return err
@@ -106,23 +106,24 @@ func (a *app) hostedStop(ctx context.Context, t target, savepoint bool, director
 			return err
 		}
 		if savepoint || !a.hosted.Over(ctx) {
-			if jobs, err = a.endJobs(ctx, c, a.hosted.URL(), savepoint, directory); err != nil {
+			if ended, err = a.endJobs(ctx, c, a.hosted.URL(), savepoint, directory); err != nil {
 				return err
 			}
 		}
 		if err := a.hosted.Stop(ctx); err != nil {
 			return err
 		}
-		a.findNewerCheckpoints(ctx, jobs)
+		a.findNewerCheckpoints(ctx, ended.Jobs)
 	}
+	ended.Stopped = a.hosted != nil
 	switch {
 	case asJSON:
-		return printJSON(a.out, stopped{a.hosted != nil, jobs})
+		return printJSON(a.out, ended)
 	case a.hosted == nil:
 		a.say("No cluster to stop: %v", err)
 	default:
 		a.say("Stopped cluster %s.", a.hosted.ID())
 	}
-	a.printEnded(jobs)
+	a.printEnded(ended)
 	return nil
 }

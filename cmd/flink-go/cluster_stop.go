@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -70,12 +71,14 @@ type endedJob struct {
 	checkpoint string // URL of its latest checkpoint
 	stopped    bool   // with a savepoint
 	isScript   bool
+	isTable    bool // a materialized one
 }
 
 // stopped is what cluster stop says in JSON.
 type stopped struct {
 	Stopped bool       `json:"stopped"`
 	Jobs    []endedJob `json:"jobs,omitempty"`
+	Catalog string     `json:"catalog,omitempty"` // the file that has the definitions of the deleted catalog
 }
 
 func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, asJSON bool) error {
@@ -83,10 +86,10 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 	if err != nil {
 		return err
 	}
-	var jobs []endedJob
+	var ended stopped
 	var ending *cluster.Local // a cluster that was told to shut down, and may exit before it is signaled
 	if l, err := cluster.FindLocal(c); err == nil && l.JobManagersRun() > 0 {
-		if jobs, err = a.endJobs(ctx, c, l.REST(), savepoint, target); err != nil {
+		if ended, err = a.endJobs(ctx, c, l.REST(), savepoint, target); err != nil {
 			return err
 		}
 		ending = a.endForGood(ctx, c, l)
@@ -103,10 +106,11 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 			return err
 		}
 	}
-	a.findNewerCheckpoints(ctx, jobs)
+	a.findNewerCheckpoints(ctx, ended.Jobs)
+	ended.Stopped = !gone
 	switch {
 	case asJSON:
-		return printJSON(a.out, stopped{!gone, jobs})
+		return printJSON(a.out, ended)
 	case gone && l == nil:
 		a.say("No cluster to stop on this machine.")
 	case gone:
@@ -114,50 +118,81 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 	default:
 		a.say("Stopped %s and %s.", counted(len(l.TaskManagers), "TaskManager"), jobManagersText(l))
 	}
-	a.printEnded(jobs)
+	a.printEnded(ended)
 	if l != nil && l.Kept != "" {
 		a.say("Checkpoints of its jobs are kept in %s.", l.Kept)
 	}
 	return nil
 }
 
-// endJobs lists the running jobs, and stops them with savepoints if asked to. Without savepoints, a cluster that does
-// not answer is no error: it must still be stopped.
+// endJobs lists the running jobs, stops them with savepoints if asked to, and saves the catalog. Without savepoints, a
+// cluster that does not answer is no error: it must still be stopped.
 func (a *app) endJobs(
 	ctx context.Context, c *conf.Config, address string, savepoint bool, target string,
-) ([]endedJob, error) {
+) (stopped, error) {
 	var jobs []endedJob
+	var tables []rest.CatalogTable
 	client, err := a.connect(c, address)
 	if err == nil {
 		defer client.Close()
-		jobs, err = runningJobs(ctx, client)
+		jobs, tables, err = runningJobs(ctx, client)
 	}
 	if !savepoint {
 		if err != nil {
 			_, _ = fmt.Fprintf(a.err, "warning: cannot list the running jobs: %v\n", err)
 		}
-		return jobs, nil
+		return stopped{Jobs: jobs, Catalog: a.saveCatalog(c, tables)}, nil
 	}
 	if err == nil {
 		err = a.stopWithSavepoints(ctx, client, jobs, target)
 	}
 	if err != nil {
-		a.printEnded(slices.DeleteFunc(jobs, func(j endedJob) bool { return !j.stopped }))
-		return nil, fmt.Errorf("%w\nThe cluster keeps running. Retry, cancel the job, or omit --savepoint", err)
+		a.printEnded(stopped{Jobs: slices.DeleteFunc(jobs, func(j endedJob) bool { return !j.stopped })})
+		return stopped{}, fmt.Errorf("%w\nThe cluster keeps running. Retry, cancel the job, or omit --savepoint", err)
 	}
-	return jobs, nil
+	return stopped{Jobs: jobs, Catalog: a.saveCatalog(c, tables)}, nil
 }
 
-func runningJobs(ctx context.Context, client *rest.Client) ([]endedJob, error) {
+// saveCatalog writes the definitions of tables to a script, and returns its path. It prints them if that fails.
+func (a *app) saveCatalog(c *conf.Config, tables []rest.CatalogTable) string {
+	if len(tables) == 0 {
+		return ""
+	}
+	var script strings.Builder
+	script.WriteString("-- First add the SET statements and temporary definitions of these tables, if any.\n" +
+		"USE CATALOG cluster;\n")
+	for _, t := range tables {
+		script.WriteString("\n" + t.DDL + ";\n")
+	}
+	f, err := os.CreateTemp(c.TmpDirs()[0], "flink-go-catalog-*.sql")
+	if err == nil {
+		_, err = f.WriteString(script.String())
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		_, _ = fmt.Fprintf(&tame{Writer: a.err}, "warning: the catalog is deleted, and cannot be saved: %v\n%s",
+			err, script.String())
+		return ""
+	}
+	return f.Name()
+}
+
+// runningJobs also returns the tables of the catalog.
+func runningJobs(ctx context.Context, client *rest.Client) ([]endedJob, []rest.CatalogTable, error) {
 	ctx, cancel := context.WithTimeout(ctx, endPatience)
 	defer cancel()
 	overview, err := client.JobsOverview(ctx)
+	stored, unlisted := client.Catalog(ctx)
+	if err == nil && core.KindOf(unlisted) != core.NotFound { // An earlier release has no catalog.
+		err = unlisted
+	}
 	var jobs []endedJob
 	for _, o := range overview {
 		if o.State.Terminal() {
 			continue
 		}
 		job := endedJob{ID: o.ID, Name: o.Name, isScript: runsScript(ctx, client, o.ID)}
+		job.isTable = slices.ContainsFunc(stored.Tables, func(t rest.CatalogTable) bool { return t.Job == o.ID })
 		c, checkpointsErr := client.Checkpoints(ctx, o.ID)
 		err = errors.Join(err, checkpointsErr)
 		if r := c.Latest.Restored; r != nil {
@@ -176,7 +211,7 @@ func runningJobs(ctx context.Context, client *rest.Client) ([]endedJob, error) {
 		}
 		jobs = append(jobs, job)
 	}
-	return jobs, err
+	return jobs, stored.Tables, err
 }
 
 // stopWithSavepoints stops all jobs at once, because a pipeline's subscriber may wait for its publisher's savepoint.
@@ -235,14 +270,23 @@ func (a *app) findNewerCheckpoints(ctx context.Context, jobs []endedJob) {
 	}
 }
 
-func (a *app) printEnded(jobs []endedJob) {
-	for _, job := range jobs {
-		if job.ResumeFrom == "" {
+func (a *app) printEnded(ended stopped) {
+	for _, job := range ended.Jobs {
+		switch {
+		case job.isTable && job.stopped:
+			a.say("Ended materialized table %s with the savepoint %s.", printable(job.Name), printable(job.ResumeFrom))
+		case job.isTable:
+			a.say("Ended materialized table %s.", printable(job.Name))
+		case job.ResumeFrom == "":
 			a.say("Ended job %s (%s). It has no checkpoint and can only start without state.", job.ID, printable(job.Name))
-			continue
+		default:
+			a.say("Ended job %s (%s). Resume it with:\n  %s",
+				job.ID, printable(job.Name), resumeCommand(job.ResumeFrom, job.isScript))
 		}
-		a.say("Ended job %s (%s). Resume it with:\n  %s",
-			job.ID, printable(job.Name), resumeCommand(job.ResumeFrom, job.isScript))
+	}
+	if ended.Catalog != "" {
+		a.say("The catalog is deleted with the cluster. To compute its tables again from their sources, apply their "+
+			"project, or run their saved definitions:\n  flink-go sql -m <jobmanager> -f %s", shellQuote(ended.Catalog))
 	}
 }
 
