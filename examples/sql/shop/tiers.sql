@@ -1,2 +1,2 @@
 CREATE MATERIALIZED TABLE tiers AS
-SELECT usr, total, CASE WHEN total >= 100 THEN 'gold' ELSE 'basic' END AS tier FROM totals;
+SELECT usr, total, CAST(CASE WHEN total >= 100 THEN 'gold' ELSE 'basic' END AS STRING) AS tier FROM totals;

@@ -74,11 +74,18 @@ var relkinds = map[string]string{"table": "r", "view": "v"}
 
 func (c *conn) listTables(ctx context.Context, kinds []string) (*result, error) {
 	all, err := c.tables(ctx)
+	var materialized [][]any
+	if err == nil && strings.Contains(kinds[0], "m") && !strings.Contains(kinds[0], "r") { // They also count as tables.
+		materialized, err = c.ask(ctx, "SHOW MATERIALIZED TABLES")
+	}
 	var rows [][]any
 	for _, t := range all {
 		if strings.Contains(kinds[0], relkinds[t[2]]) {
 			rows = append(rows, []any{t[0], t[1], t[2], nil})
 		}
+	}
+	for _, t := range materialized {
+		rows = append(rows, []any{"default_database", t[0], "materialized table", nil})
 	}
 	return table([]string{"Schema", "Name", "Type", "Owner"}, rows...), err
 }

@@ -45,7 +45,10 @@ func (p *parser) alterMaterialized() *AlterMaterializedTable {
 	switch word := p.peek().key; word {
 	case "REFRESH":
 		p.failMissing("REFRESH", "the job of a materialized table runs continuously")
-	case "SET", "RESET", "ADD", "MODIFY", "DROP", "RENAME":
+	case "RENAME":
+		p.failMissing("ALTER MATERIALIZED TABLE ... RENAME", "create a table of the new name and drop this one, or "+
+			"rename a column in its query")
+	case "SET", "RESET", "ADD", "MODIFY", "DROP":
 		p.failMissing("ALTER MATERIALIZED TABLE ... "+word, "repeat its definition with CREATE OR ALTER")
 	}
 	switch a.Action = p.expectOne("SUSPEND", "RESUME", "AS"); {
