@@ -11,6 +11,7 @@
 //	syntax     the parser, and errors with positions
 //	expr       scalar expressions and built-in functions
 //	ordered    long lists in keyed state, as B-trees
+//	pattern    the automaton of MATCH_RECOGNIZE
 //	aggregate  aggregate functions
 //	govalue    Go values, records and functions as those of SQL
 //	serving    reads of a keyed topic as of a checkpoint
