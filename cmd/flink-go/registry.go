@@ -6,12 +6,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/core"
+	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/registry"
 )
 
 func newRegistry(a *app) *cobra.Command {
@@ -251,8 +256,12 @@ func allEntries(ctx context.Context, client *rest.Client, kind, below string) ([
 
 func eachKind(ctx context.Context, client *rest.Client, below string) ([]rest.RegistryEntry, error) {
 	entries := []rest.RegistryEntry{}
-	for _, kind := range []string{"member", "job", "checkpoints", "result", "topic", "counter", "operation", "upload"} {
-		some, err := allEntries(ctx, client, kind, below)
+	for _, number := range slices.Sorted(maps.Keys(pb.RegistryKind_name))[1:] {
+		kind := pb.RegistryKind(number)
+		some, err := allEntries(ctx, client, registry.KindName(kind), below)
+		if kind > pb.RegistryKind_REGISTRY_KIND_UPLOAD && core.KindOf(err) == core.Invalid {
+			break // The cluster's release is older than this kind.
+		}
 		if err != nil {
 			return nil, err
 		}
