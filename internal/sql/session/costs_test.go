@@ -70,7 +70,8 @@ func TestBatchPlans(t *testing.T) {
 		},
 		{
 			query:  "SELECT COUNT(DISTINCT large_ref), SUM(DISTINCT MOD(large_id, 3)), COUNT(*) FROM large",
-			result: "+I 300,3,3000", has: []string{"Expand"}, lacks: "DISTINCT",
+			result: "+I 300,3,3000", lacks: "Aggregate COUNT(DISTINCT",
+			has: []string{"Union", "LocalHashGroupAggregate by large_ref", "LocalHashGroupAggregate by large_id % 3"},
 		},
 	} {
 		rows, err := run(t, []byte(tables+c.query+"; EXPLAIN "+c.query))
