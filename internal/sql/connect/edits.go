@@ -22,6 +22,8 @@ type editRule struct {
 	reading, writing sqlstate.Kind
 	// essence, if it is set, returns the part of a value that counts, or "" if none does.
 	essence func(value string) string
+	// begins and skips mark the free options that decide where a job begins to read, and which input it leaves out.
+	begins, skips bool
 }
 
 // free is the kind of an option on which no state depends. All secrets are of it.
@@ -29,8 +31,11 @@ const free sqlstate.Kind = "free"
 
 var (
 	isFree      = editRule{reading: free, writing: free}
+	isStart     = editRule{reading: free, writing: free, begins: true}
+	isSkip      = editRule{reading: free, writing: free, skips: true}
 	isPlace     = editRule{reading: sqlstate.Place, writing: sqlstate.Place}
 	isAddress   = editRule{reading: sqlstate.Address, writing: sqlstate.Address}
+	isBrokers   = editRule{reading: sqlstate.Brokers, writing: sqlstate.Brokers, essence: sortedList(",")}
 	onlyWritten = editRule{reading: free}
 	onlyRead    = editRule{writing: free}
 )
@@ -62,7 +67,8 @@ func init() {
 	printOptions.onEdit(isFree, "print-identifier", "standard-error")
 	nettyOptions.onEdit(isPlace, "topic")
 	nettyOptions.onEdit(editRule{reading: sqlstate.Place, writing: free}, "scan.mode")
-	nettyOptions.onEdit(isFree, "subscriber", "scan.delivery-guarantee", "scan.startup.mode",
+	nettyOptions.onEdit(isStart, "scan.startup.mode")
+	nettyOptions.onEdit(isFree, "subscriber", "scan.delivery-guarantee",
 		"sink.wait-for-subscribers", "sink.on-slow", "sink.keep.size", "sink.keep.time")
 	classifyFiles()
 	classifyFormats()
@@ -96,16 +102,17 @@ func classifyFiles() {
 
 func classifyFormats() {
 	// A record that could not be read has stopped the job, so no state depends on what would have become of it.
-	jsonValueOptions.onEdit(isFree, "ignore-parse-errors")
+	jsonValueOptions.onEdit(isSkip, "ignore-parse-errors")
 	jsonValueOptions.onEdit(onlyWritten, "timestamp-format.standard", "map-null-key.mode", "map-null-key.literal",
 		"encode.decimal-as-plain-number", "encode.ignore-null-fields")
 	jsonOptions.onEdit(isFree, "fail-on-missing-field", "strict")
 	jsonOptions.onEdit(onlyRead, "multiline")
-	csvOptions.onEdit(isFree, "ignore-parse-errors", "strict")
+	csvOptions.onEdit(isSkip, "ignore-parse-errors")
+	csvOptions.onEdit(isFree, "strict")
 	csvOptions.onEdit(onlyRead, "allow-comments")
 	csvOptions.onEdit(onlyWritten, "write-bigdecimal-in-scientific-notation")
 	avroOptions.onEdit(isFree, "codec")
-	registryOptions.onEdit(editRule{sqlstate.Brokers, sqlstate.Brokers, sortedList(",")}, "url")
+	registryOptions.onEdit(isBrokers, "url")
 	registryOptions.onEdit(isFree, "basic-auth.credentials-source", "bearer-auth.credentials-source",
 		"properties.auto.register.schemas")
 	registryOptions.onEdit(onlyWritten, "subject", "properties.normalize.schemas", "properties.use.latest.version",
@@ -113,23 +120,25 @@ func classifyFormats() {
 }
 
 func classifyKafka() {
-	topicOptions.onEdit(editRule{sqlstate.Places, sqlstate.Places, sortedList(";")}, "topic")
+	topicOptions.onEdit(editRule{reading: sqlstate.Places, writing: sqlstate.Places}.of(sortedList(";")), "topic")
 	topicOptions.onEdit(isPlace, "topic-pattern")
 	topicOptions.onEdit(editRule{essence: strings.ToLower}, "key.format", "value.format")
 	topicOptions.onEdit(editRule{reading: free, writing: sqlstate.Shared}, "key.spelling")
 	// The splits store where they stop.
 	topicOptions.onEdit(editRule{reading: sqlstate.Place, writing: free}, "scan.bounded.mode",
 		"scan.bounded.timestamp-millis", "scan.bounded.specific-offsets")
-	topicOptions.onEdit(isFree, "scan.topic-partition-discovery.interval", "scan.skip-lost-records",
+	topicOptions.onEdit(isSkip, "scan.skip-lost-records")
+	topicOptions.onEdit(isFree, "scan.topic-partition-discovery.interval",
 		"sink.delivery-guarantee", "sink.transactional-id-prefix", "sink.ignore-lost-transactions")
 	kafkaOptions.onEdit(editRule{essence: strings.ToLower}, "format")
-	kafkaOptions.onEdit(isFree, "scan.startup.mode", "scan.startup.timestamp-millis", "scan.startup.specific-offsets")
+	kafkaOptions.onEdit(isStart, "scan.startup.mode", "scan.startup.timestamp-millis", "scan.startup.specific-offsets")
 	kafkaOptions.onEdit(onlyWritten, "sink.partitioner")
-	kafkaProperties.onEdit(editRule{sqlstate.Brokers, sqlstate.Brokers, sortedList(",")}, "bootstrap.servers")
+	kafkaProperties.onEdit(isBrokers, "bootstrap.servers")
 	kafkaProperties.onEdit(onlyRead, "isolation.level")
+	kafkaProperties.onEdit(isStart, "auto.offset.reset")
 	kafkaProperties.onEdit(isFree, "client.id", "client.rack", "group.id", "commit.offsets.on.checkpoint",
-		"auto.offset.reset", "compression.type", "max.request.size", "linger.ms", "transaction.timeout.ms",
-		"security.protocol", "sasl.mechanism")
+		"compression.type", "max.request.size", "linger.ms", "transaction.timeout.ms", "security.protocol",
+		"sasl.mechanism")
 	javaTLSOptions.onEdit(isFree, "truststore.location", "truststore.type", "keystore.location", "keystore.type",
 		"enabled.protocols", "cipher.suites", "endpoint.identification.algorithm")
 }
@@ -153,10 +162,12 @@ func classifyPostgres() {
 		"lookup.cache.caching-missing-key")
 	cdcOptions.onEdit(isAddress, "hostname", "port")
 	cdcOptions.onEdit(isPlace, "database-name", "schema-name", "table-name", "slot.name")
-	cdcOptions.onEdit(isFree, "scan.startup.mode", "scan.trust-publication", "scan.snapshot.atomic", "connect.timeout")
+	cdcOptions.onEdit(isStart, "scan.startup.mode")
+	cdcOptions.onEdit(isFree, "scan.trust-publication", "scan.snapshot.atomic", "connect.timeout")
 	debeziumProperties.onEdit(isAddress, "publication.name")
-	debeziumProperties.onEdit(isFree, "publication.autocreate.mode", "slot.failover", "snapshot.mode",
-		"truncate.handling.mode")
+	debeziumProperties.onEdit(isStart, "snapshot.mode")
+	debeziumProperties.onEdit(isSkip, "truncate.handling.mode")
+	debeziumProperties.onEdit(isFree, "publication.autocreate.mode", "slot.failover")
 	// A TRUNCATE that is not skipped stops the job.
 	debeziumProperties.onEdit(editRule{essence: func(operations string) string {
 		skipped := strings.Split(sortedList(",")(strings.ToLower(operations)), ",")
@@ -268,6 +279,25 @@ func (t *Table) clauses(writing bool) (all []sqlstate.Option) {
 		}
 	}
 	return all
+}
+
+// InputChoices returns the options that decide where a job begins to read a table, and with skips also those that leave
+// out input. A job can continue with other values, but it then lacks rows that a new one would have, or has more.
+func (t *Table) InputChoices(skips bool) map[string]string {
+	choices := map[string]string{}
+	_, o, err := open(t)
+	if err != nil {
+		return choices
+	}
+	for _, set := range append([]*options{o}, o.inner...) {
+		for key, value := range set.values {
+			k, isDeclared := findKey(set.declared, key)
+			if isDeclared && (k.edit.begins || skips && k.edit.skips) && k.essenceOf(value) != k.essenceOf(k.fallback) {
+				choices[set.describe(k.prefix+k.keys[0])] = k.essenceOf(value)
+			}
+		}
+	}
+	return choices
 }
 
 // DatabaseUser returns the user as whom a table connects to its database, as it is written, or "". A Definition lacks

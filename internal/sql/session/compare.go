@@ -50,9 +50,9 @@ func (m maintained) replacing(old *catalog.Table) (catalog.Change, error) {
 	switch {
 	case err != nil:
 		return change, err
-	case was.key(true) == m.key(true) && maps.Equal(was.settings, m.settings):
+	case was.key(allOptions) == m.key(allOptions) && maps.Equal(was.settings, m.settings):
 		change.Action = catalog.Keep
-	case was.key(false) == m.key(false) && !conf.ChangesRows(was.settings, m.settings):
+	case m.hasRowsOf(was):
 		change.Action = catalog.Migrate
 	case old.Run.HasState(): // Otherwise its job may never have worked, and is replaced.
 		if _, err := refillplan.New("trial", was.outline, m.outline); err != nil {
@@ -81,8 +81,27 @@ func (m maintained) withItsTopics(old catalog.Definition) *catalog.Definition {
 	return &old
 }
 
-// key has all on which the rows of the table depend. withFree adds the options on which they do not.
-func (m maintained) key(withFree bool) string {
+// hasRowsOf reports whether m would have computed the rows that an earlier definition has.
+func (m maintained) hasRowsOf(was maintained) bool {
+	compared := skipOptions
+	if was.key(skipOptions) == was.key(rowOptions) { // Bad input has stopped the job, so no row depends on it.
+		compared = rowOptions
+	}
+	return was.key(compared) == m.key(compared) && !conf.ChangesRows(was.settings, m.settings)
+}
+
+// optionScope says which options of its tables the key of a definition has. Each includes those before it.
+type optionScope int
+
+const (
+	rowOptions  optionScope = iota // those on which the rows of valid input depend
+	skipOptions                    // those that leave out bad or lost input
+	allOptions
+)
+
+// key has the plan of the table, and some of its options.
+func (m maintained) key(scope optionScope) string {
+	withFree := scope == allOptions
 	table := func(t *connect.Table, writing bool) *connect.Table {
 		if withFree {
 			return t
@@ -91,6 +110,9 @@ func (m maintained) key(withFree bool) string {
 		defined.Options = map[string]string{"username": t.DatabaseUser()}
 		for _, o := range t.Definition(writing, func(syntax.Pos) int { return 0 }) {
 			defined.Options[o.Name] += o.Value
+		}
+		if !writing {
+			maps.Copy(defined.Options, t.InputChoices(scope == skipOptions))
 		}
 		return &defined
 	}

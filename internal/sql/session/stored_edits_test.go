@@ -89,6 +89,19 @@ func TestAnotherDatabaseUserRefills(t *testing.T) {
 	)
 }
 
+func TestOptionsThatHaveChosenTheInputRefill(t *testing.T) {
+	newCluster(t).expect(inCluster(),
+		"CREATE TABLE a (n INT) WITH ('connector' = 'kafka', 'topic' = 'a', 'format' = 'json', "+
+			"'properties.bootstrap.servers' = 'broker:9092', 'scan.startup.mode' = 'latest-offset');"+
+			"CREATE MATERIALIZED TABLE m AS SELECT n, COUNT(*) AS c FROM a GROUP BY n", "create a|create m",
+		"ALTER TABLE a SET ('scan.startup.mode' = 'earliest-offset')", "alter a|refill m",
+		"ALTER TABLE a SET ('json.ignore-parse-errors' = 'false')", "alter a|migrate m",
+		"ALTER TABLE a SET ('json.ignore-parse-errors' = 'true')", "alter a|migrate m",
+		"ALTER TABLE a SET ('properties.client.id' = 'shop')", "alter a|migrate m",
+		"ALTER TABLE a RESET ('json.ignore-parse-errors')", "alter a|refill m",
+	)
+}
+
 func TestWorkersReplayDefinitionsUnderTheirOwnSettings(t *testing.T) {
 	c := newCluster(t)
 	c.expect(inCluster(), "CREATE TEMPORARY TABLE a (n INT, f STRING METADATA FROM 'file.name' VIRTUAL) WITH ("+
