@@ -3,6 +3,7 @@ package logical
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -12,8 +13,12 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/types"
 )
 
-// samples returns different values of a type, each with one part set. It sets every part, however deep.
-func samples(t reflect.Type) (all []reflect.Value) {
+// samples returns different values of a type, each with one part set. It sets every part, however deep. A
+// type that contains itself is nested once. outer has the types around t.
+func samples(t reflect.Type, outer ...reflect.Type) (all []reflect.Value) {
+	if first := slices.Index(outer, t); first >= 0 && slices.Contains(outer[first+1:], t) {
+		return nil
+	}
 	integer := types.Of(types.Int)
 	if leaves, ok := map[reflect.Type][]any{
 		reflect.TypeFor[*expr.Expr]():     {expr.Column(0, integer), expr.Column(1, integer)},
@@ -34,7 +39,7 @@ func samples(t reflect.Type) (all []reflect.Value) {
 		set(all[len(all)-1])
 	}
 	within := func(part reflect.Type, set func(v, part reflect.Value)) {
-		for _, sample := range samples(part) {
+		for _, sample := range samples(part, append(slices.Clip(outer), t)...) {
 			add(func(v reflect.Value) { set(v, sample) })
 		}
 	}
@@ -76,7 +81,7 @@ func TestEveryFieldOfAnOperatorIsInItsKey(t *testing.T) {
 	}
 	for _, op := range []Operator{
 		Scan{}, OneRow{}, Filter{}, RuntimeFilter{}, Project{}, Expand{}, Union{}, Unnest{}, Normalize{}, Versions{},
-		Window{}, Aggregate{}, Rank{}, Over{}, Join{}, Lookup{}, Match{},
+		Window{}, Aggregate{}, Partial{}, Rank{}, Over{}, Join{}, Lookup{}, Match{},
 	} {
 		for _, v := range append(samples(reflect.TypeOf(op)), reflect.ValueOf(op)) {
 			key, text := string(AppendKey(nil, v.Interface(), number)), fmt.Sprintf("%#v", v)
