@@ -157,11 +157,11 @@ func (s *schedule) Close() error { return nil }
 // receive measures how late each record comes.
 func receive() error {
 	m := measure.NewMeter(1)
-	take := func(r Record) error { m.Take(r[:], time.Now()); return nil }
 	_, _ = fmt.Fprintln(os.Stdout, "READY") // it tries to subscribe from here on
 	_, err := job.Execute(context.Background(), "subscriber", func(env *stream.Env) {
 		options := append(configure(env), netty.As("meter"))
-		stream.ForEach(stream.From(env, netty.Source[Record](os.Getenv("PP_TOPIC"), options...)), take)
+		records := stream.From(env, netty.Source[Record](os.Getenv("PP_TOPIC"), options...))
+		stream.ForEach(records, func(r Record) error { m.Take(r[:], time.Now()); return nil })
 	})
 	if err != nil {
 		return err

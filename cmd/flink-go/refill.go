@@ -108,7 +108,7 @@ func (r *refillReport) judge(
 	}
 	if refusal != nil {
 		r.Refusals = strings.Split(refusal.Error(), "\n")
-		return nil
+		return nil //nolint:nilerr // A refusal is the report's verdict, not a failure to make one.
 	}
 	r.Complete = true
 	for _, s := range planned.Sources {

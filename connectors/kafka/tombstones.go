@@ -38,16 +38,20 @@ func tombstoneRetention(ctx context.Context, client *kgo.Client, topic string) (
 			}
 		}
 	}
-	switch millis, unknown := strconv.ParseInt(settings[retention], 10, 64); {
-	case err != nil:
+	if err != nil {
 		return 0, fmt.Errorf("look up %s of topic %s: %w", policy, topic, err)
-	case !strings.Contains(settings[policy], "compact"):
-		return forever, nil
-	case unknown != nil:
-		return defaultRetention, nil
-	default:
-		return time.Duration(min(millis, forever.Milliseconds())) * time.Millisecond, nil
 	}
+	if !strings.Contains(settings[policy], "compact") {
+		return forever, nil
+	}
+	if settings[retention] == "" {
+		return defaultRetention, nil
+	}
+	millis, err := strconv.ParseInt(settings[retention], 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("read %s of topic %s: %w", retention, topic, err)
+	}
+	return time.Duration(min(millis, forever.Milliseconds())) * time.Millisecond, nil
 }
 
 // tombstoneWatch notices that a compacted partition is read so slowly that a record was fetched, but the tombstone for

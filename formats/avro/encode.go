@@ -134,9 +134,10 @@ func (e *encoder) checkValue(n *node, v reflect.Value) error {
 func (e *encoder) checkMap(n *node, v reflect.Value) error {
 	for entry := v.MapRange(); entry.Next(); {
 		var of *node
-		if n.Kind == "map" || n.Kind == "array" {
+		switch n.Kind {
+		case "map", "array":
 			of = n.Parts[0]
-		} else if n.Kind == "record" {
+		case "record":
 			i := n.Index(entry.Key().String())
 			if i < 0 {
 				return fmt.Errorf("avro: record %s has no field %q, so it would not be written", n.Name, entry.Key())

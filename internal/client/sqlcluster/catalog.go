@@ -40,11 +40,12 @@ func (e *UnfinishedError) Error() string { return e.text }
 func unfinished(change catalog.Change) error {
 	what := "the change of materialized table %s is stored, and the leader continues it: see SHOW MATERIALIZED " +
 		"TABLES, or end it with DROP MATERIALIZED TABLE %[1]s"
+	if change.Action == catalog.Drop {
+		what = "the drop of %s is stored, and the leader continues it"
+	}
 	if change.Action == catalog.Create {
 		what = "materialized table %s is stored, and the leader continues to start it: see SHOW MATERIALIZED TABLES, " +
 			"or remove it with DROP MATERIALIZED TABLE %[1]s"
-	} else if change.Action == catalog.Drop {
-		what = "the drop of %s is stored, and the leader continues it"
 	}
 	return &UnfinishedError{fmt.Sprintf(what, change.Name)}
 }

@@ -172,13 +172,13 @@ func (p *Plan) planTable(
 	if _, err := syntax.Parse(&syntax.Source{Text: m.ReadAs}); err != nil {
 		return m, errors.New("a column of this query has a type that no table can have, such as that of NULL: CAST it")
 	}
-	text := m.Job.Definitions + m.DDL
+	statements := []string{m.Job.Definitions + m.DDL}
 	for key, value := range m.Job.Settings {
-		text += ";\nSET " + syntax.Quote(key) + " = " + syntax.Quote(value)
+		statements = append(statements, "SET "+syntax.Quote(key)+" = "+syntax.Quote(value))
 	}
-	if syntax.MaskSecrets(text) != text {
+	if text := strings.Join(statements, ";\n"); syntax.MaskSecrets(text) != text {
 		return m, errors.New("a materialized table stores its statement, and the definitions and settings of its " +
-			"session. These seem to hold a secret: " + referToSecrets)
+			"session. These seem to hold a secret: " + useReferences)
 	}
 	return m, m.describe(c)
 }

@@ -244,7 +244,7 @@ func (p *Plan) definePlain(c *catalog.Catalog, name, ddl string, isView bool) (c
 		d.Kind = catalog.View
 	}
 	if syntax.MaskSecrets(ddl) != ddl {
-		return d, fmt.Errorf("%s seems to hold a secret, which the catalog does not store: %s", &d, referToSecrets)
+		return d, fmt.Errorf("%s seems to hold a secret, which the catalog does not store: %s", &d, useReferences)
 	}
 	if isView && len(conf.TableColumnExpansion.In(p.settings)) > 0 {
 		return d, fmt.Errorf("a stored view cannot depend on %s: RESET it, and name the columns",
@@ -258,7 +258,7 @@ func (p *Plan) definePlain(c *catalog.Catalog, name, ddl string, isView bool) (c
 	return d, err
 }
 
-const referToSecrets = "write '${env:NAME}' or '${file:PATH}' in its place"
+const useReferences = "write '${env:NAME}' or '${file:PATH}' in its place"
 
 // describePlain completes a definition from its DDL, as a new session would see it.
 func (p *Plan) describePlain(c *catalog.Catalog, d catalog.Definition) (catalog.Definition, error) {

@@ -178,16 +178,16 @@ func (x *joinIndex) clearAll() {
 func (x *joinIndex) between(input int, others []int64) (rows entryList, from, to int) {
 	s, rows := x.ref(input)
 	to = rows.Len()
-	for i, q := range x.inequalities {
-		slack := s.Slack[i]
+	for i, other := range others {
+		q, slack := x.inequalities[i], s.Slack[i]
 		strict := q.Strict && slack == 0 // any other bound may have been cut to the range of integers
 		switch {
 		case slack == unknownSlack:
 		case q.Greater == input:
-			least := plus(others[i], -slack)
+			least := plus(other, -slack)
 			from = max(from, rows.Search(func(e entry) bool { return e.At > least || e.At == least && !strict }))
 		default:
-			most := plus(others[i], slack)
+			most := plus(other, slack)
 			to = min(to, rows.Search(func(e entry) bool { return e.At > most || e.At == most && strict }))
 		}
 	}

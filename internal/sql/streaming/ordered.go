@@ -42,10 +42,10 @@ func findEntry(rows entryList, e entry) (i int, found bool) {
 	return i, ok && next.Packed == e.Packed
 }
 
-// addByTime adds an entry without a sort key after those with its time, and returns its place. Rows that indexAt is to
-// find are sorted among those instead.
-func addByTime(rows entryList, e entry, findable bool) int {
-	return rows.Add(e, func(other entry) bool { return other.At > e.At || findable && byTimeAndRow(other, e) > 0 })
+// addByTime adds an entry without a sort key after those with its time. Rows that indexAt is to find are sorted among
+// those instead.
+func addByTime(rows entryList, e entry, findable bool) {
+	rows.Add(e, func(other entry) bool { return other.At > e.At || findable && byTimeAndRow(other, e) > 0 })
 }
 
 // indexAt returns the place of a row with some time in a list that is sorted by time, or -1.
