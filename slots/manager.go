@@ -635,7 +635,8 @@ func (m *Manager) startWorkers(now time.Time, unmet int) []ManagerEffect {
 	if size == 0 || now.Before(m.holdOff) {
 		return nil
 	}
-	total, free := m.slots+len(m.pending)*size, m.free+len(m.pending)*size
+	coming := (len(m.pending) + m.unreported) * size // A worker's slots are known only from its first report.
+	total, free := m.slots+coming, m.free+coming
 	workers := func(slots int) int { return max(0, (slots+size-1)/size) }
 	n := max(workers(unmet+m.cfg.Redundant*size-free), workers(m.cfg.MinSlots-total))
 	if m.cfg.MaxSlots > 0 {
