@@ -1,7 +1,6 @@
 package refillplan
 
 import (
-	"fmt"
 	"reflect"
 	"slices"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/logical"
 	"github.com/flink-go/flink-go/internal/sql/physical"
 	"github.com/flink-go/flink-go/internal/sql/types"
+	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
 // statement is one of either version.
@@ -112,8 +112,8 @@ func (n numbering) statements(o exec.Outline) (all []*statement) {
 			Plan                         *logical.Node
 			Table                        *connect.Table
 			Sources, Partitions, Omitted []string
-			Static                       string
-		}{sink.UID, sink.Plan, t, s.sources, t.PartitionKeys, t.Omitted, fmt.Sprint(t.StaticPartition)}, n.of))
+			Static                       map[string]vector.Value
+		}{sink.UID, sink.Plan, t, s.sources, t.PartitionKeys, t.Omitted, t.StaticPartition}, n.of))
 		all = append(all, s)
 	}
 	return all
