@@ -146,12 +146,8 @@ func (c *sqlCluster) liveTopics(ctx context.Context) func() ([]string, error) {
 
 // topicNames returns those that jobs publish, or none if the cluster does not answer. c may be nil.
 func (c *sqlCluster) topicNames(ctx context.Context) (names []string) {
-	if c == nil {
-		return nil
-	}
-	_, rows, _ := c.command(ctx, sqljob.Command{Kind: sqljob.ShowTopics}) // the next statement reports an error
-	for _, row := range rows {
-		names = append(names, row[0])
+	if list := c.liveTopics(ctx); list != nil {
+		names, _ = list() // The next statement reports an error.
 	}
 	return names
 }
