@@ -37,6 +37,16 @@ func TestARefillNoticesDeletedTopicsAndFilledTargets(t *testing.T) {
 	}
 }
 
+func TestAnUnknownCleanupPolicyIsNotTakenForDelete(t *testing.T) {
+	b, fake := newFake(t)
+	config := b.source(b.create("orders", 1))
+	fake.ControlKey(int16(kmsg.DescribeConfigs), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		return r.ResponseKind(), nil, true
+	})
+	_, err := sqlTopics{&config}.MissingHistory(t.Context(), nil)
+	wantError(t, err, "cleanup.policy of topic orders", "answer lacks it")
+}
+
 // inRefill makes the tasks of a test those of a filling job.
 type inRefill struct{ *testing.T }
 

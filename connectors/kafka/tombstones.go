@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -20,6 +21,8 @@ const (
 	defaultRetention = 24 * time.Hour
 )
 
+var errNoSetting = errors.New("the broker's answer lacks it")
+
 // tombstoneRetention returns how long a topic keeps a tombstone after compaction has removed the record that it
 // deletes. That is forever if the topic is not compacted.
 func tombstoneRetention(ctx context.Context, client *kgo.Client, topic string) (time.Duration, error) {
@@ -37,6 +40,9 @@ func tombstoneRetention(ctx context.Context, client *kgo.Client, topic string) (
 				settings[c.Name] = *c.Value
 			}
 		}
+	}
+	if _, known := settings[policy]; err == nil && !known {
+		err = errNoSetting
 	}
 	if err != nil {
 		return 0, fmt.Errorf("look up %s of topic %s: %w", policy, topic, err)
@@ -74,7 +80,7 @@ func (p *partition) watchTombstones() error {
 			retention, err = tombstoneRetention(ctx, c.client, p.Topic)
 			return err
 		})
-		if isDenied(err) { // the client was denied too, and has asked for consent
+		if isDenied(err) || errors.Is(err, errNoSetting) { // so it was for the client, which has asked for consent
 			retention = defaultRetention
 		} else if err != nil {
 			return err
