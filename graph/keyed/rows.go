@@ -39,8 +39,8 @@ func (r *Rows[K]) Key() *K { return (*state.Rows)(r).Key().(*K) }
 // Len returns the number of keys with a state or a timer. With a disk backend, it counts only the cached keys.
 func (r *Rows[K]) Len() int { return (*state.Rows)(r).Len() }
 
-// HashBy replaces codec.HashFor[K]. It is for keys made of a stream's key and something more, such as a window: the
-// upper 32 bits of the hash must keep them in the key group of the stream's key. Call it before the first SetKey.
+// HashBy replaces codec.HashFor[K] for composite keys, such as a stream's key with a window. The upper 32 bits of the
+// hash select the key group, which must be that of the stream's key alone. Call it before the first SetKey.
 func (r *Rows[K]) HashBy(hash func(*K) uint64) {
 	(*state.Rows)(r).HashBy(func(k any) uint64 { return hash(k.(*K)) })
 }

@@ -176,7 +176,8 @@ func (c *Context) RestoredOf(uid string) *snapshot.Restored {
 	return c.Checkpoint(uid)
 }
 
-// Spill opens an account for memory and spill files, which the caller closes. It is for the operators of this module.
+// Spill opens an account that tracks an operator's share of the memory pool, and its spill files. The caller must close
+// the account. It is meant for flink-go's own operators.
 func (c *Context) Spill() *spill.Account {
 	if c.Memory == nil {
 		c.Memory = spill.NewPool(func() int64 { return spill.DefaultBudget(1) }, nil)

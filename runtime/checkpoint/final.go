@@ -50,7 +50,7 @@ func finalityOf(job *graph.JobGraph) finality {
 	return f
 }
 
-// provisional reports whether the job has Provisional sources, so that a completed checkpoint may not be final.
+// provisional reports whether the job has Provisional sources, whose records an upstream job may still roll back.
 func (f *finality) provisional() bool { return len(f.vertices) > 0 }
 
 // unsettledBy returns up to `most` subtasks (all, if -1) that have not settled a checkpoint. A finished subtask counts

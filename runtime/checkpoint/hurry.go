@@ -10,8 +10,9 @@ type RequestSettling struct{ Tasks []Task }
 
 func (RequestSettling) effect() {}
 
-// Hurry reports that a buffer in this or another job waits for a final checkpoint with an ID above after. Unless such a
-// checkpoint is in progress, one is triggered ahead of the interval. The minimum pause still applies.
+// Hurry asks for an early checkpoint. This job or a connected one holds records that it can release only when a
+// checkpoint later than `after` is final, so that no upstream job can roll it back. Unless such a checkpoint is in
+// progress, one is triggered ahead of the interval. The minimum pause still applies.
 func (c *Coordinator) Hurry(now time.Time, after int64) []Effect {
 	c.advanceClock(now)
 	if n := len(c.pending); n > 0 && c.pending[n-1].id > after {

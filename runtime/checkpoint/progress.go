@@ -141,8 +141,8 @@ func (c *Coordinator) Written(now time.Time, checkpoint int64, err error) []Effe
 	return c.takeEffects()
 }
 
-// completed makes p the latest checkpoint. latestFinal is the latest final one as of p's pointer write; checkpoints
-// older than that can be subsumed.
+// completed makes p the latest checkpoint. latestFinal is the newest one that no upstream job could roll back when p
+// was recorded in the registry. Older checkpoints than that can be subsumed.
 func (c *Coordinator) completed(p *pending, latestFinal int64) {
 	c.drop(p)
 	for len(c.pending) > 0 && c.pending[0].id < p.id {

@@ -118,7 +118,8 @@ func (l *Local) tokenFile() string {
 	return ""
 }
 
-// readTokens reads a token file, which only its owner and group may access: Kubernetes mounts Secrets for a group.
+// readTokens reads a token file, and refuses one that others than its owner and group can access. The group is allowed
+// because Kubernetes grants access to a mounted Secret through one.
 func readTokens(path string) ([]web.Token, error) {
 	info, err := os.Stat(path)
 	if err != nil {

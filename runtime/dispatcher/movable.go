@@ -13,7 +13,8 @@ import (
 	"github.com/flink-go/flink-go/scheduler"
 )
 
-// movable returns m with the optional methods that a move calls.
+// movable returns m as the interface that moves a running job to another job graph, in a rescale or an upgrade. If m
+// does not implement it, basicMaster supplies the missing methods.
 func movable(m JobMaster) jobmasterapi.Movable {
 	if full, ok := m.(jobmasterapi.Movable); ok {
 		return full

@@ -177,7 +177,7 @@ func (m *JobMaster) Prepare(ctx context.Context, next jobmasterapi.Switch) error
 	return nil
 }
 
-// prepareOn returns when one TaskManager has a worker ready, or no longer serves the job.
+// prepareOn asks tm to start a worker, and waits until that is ready or tm no longer serves the job.
 func (m *JobMaster) prepareOn(ctx context.Context, tm *taskManager, in *pb.PrepareWorkerRequest) error {
 	for {
 		once, cancel := context.WithTimeout(ctx, m.cfg.RPCTimeout)

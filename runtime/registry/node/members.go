@@ -122,7 +122,8 @@ func (n *Node) change(ctx context.Context, in *pb.ChangeMembersRequest) error {
 	}
 }
 
-// checkJoiner returns the Raft ID of the JobManager at address, which must be id and never have been in a group.
+// checkJoiner verifies that the JobManager at an address has the given ID, and has never been in a Raft group. It
+// returns its Raft server ID.
 func (n *Node) checkJoiner(ctx context.Context, op, id, address string) (raft.ServerID, error) {
 	if !validID(id) || address == "" {
 		return "", core.E(op, core.Invalid, id, fmt.Errorf("it needs the id of a JobManager and the address of its registry's port, has %q and %q", id, address))

@@ -33,7 +33,7 @@ const (
 	maxConnections   = 512 // inbound
 )
 
-// greeting names the caller and the expected callee by server ID. If Ask is set, To is a member ID.
+// greeting opens a handshake. From and To are Raft server IDs. If Ask is set, To is only the ID of a JobManager.
 type greeting struct {
 	Cluster string `json:"cluster"`
 	From    string `json:"from"`
