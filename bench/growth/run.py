@@ -23,7 +23,7 @@ MAX_CPU_SECONDS = 20
 PRIME = "CAST(1000003 AS BIGINT)"  # MOD has the type of its divisor
 
 TABLES = """
-SET 'table.optimizer.all-time-attributes' = 'true';
+{settings}
 CREATE TABLE t (id BIGINT, k2 INT, k10 INT, k1k INT, usr BIGINT, v BIGINT, ts TIMESTAMP(3),
   WATERMARK FOR ts AS ts - INTERVAL {lag}) WITH ('connector' = 'filesystem', 'path' = '{rows}', 'format' = 'csv');
 CREATE TABLE c (id BIGINT, usr BIGINT, v BIGINT)
@@ -87,9 +87,9 @@ class Case:
             return [str(number) for number in db.execute(checksum(self.oracle)).fetchall()[0]]
 
     def run(self, check: bool = True) -> Cost:
-        script = TABLES.format(lag=self.shape.lag, rows=self.rows, changes=self.changes) + checksum(self.query)
+        tables = TABLES.format(settings=self.shape.settings, lag=self.shape.lag, rows=self.rows, changes=self.changes)
         command = [os.environ.get("FLINK_GO", "flink-go"), "sql", "--format", "csv", "-p", "1",
-                   "-D", f"state.backend.type={self.backend}", "-e", script]
+                   "-D", f"state.backend.type={self.backend}", "-e", tables + checksum(self.query)]
         done = subprocess.run([sys.executable, "-S", "-c", LAUNCHER, *command], env=os.environ | {"TZ": "UTC"},
                               stdin=subprocess.DEVNULL, capture_output=True, text=True)
         *output, usage = done.stdout.splitlines() or [""]

@@ -16,6 +16,7 @@ class Shape:
     longer: bool = False  # ten times the rows span ten times the time instead
     lag: str = "'1' SECOND"  # of the watermark
     shuffled: bool = False
+    settings: str = ""
 
     @property
     def reads_changes(self) -> bool:
@@ -118,6 +119,9 @@ SHAPES = {
     "join_band": Shape("SELECT a.id, b.v FROM t a JOIN t b ON a.k10 = b.k10 AND a.id BETWEEN b.id AND b.id + 27",
                        "SELECT a.id, b.v FROM t a JOIN (SELECT *, id + unnest(range(28)) AS near FROM t) b "
                        "ON a.id = b.near AND a.k10 = b.k10", rows=FEWER),
+    "join_distance": Shape("SELECT a.id, b.v FROM t a JOIN t b ON a.k10 = b.k10 AND ABS(a.id - b.id) < 14",
+                           "SELECT a.id, b.v FROM t a JOIN (SELECT *, id + unnest(range(-13, 14)) AS near FROM t) b "
+                           "ON a.id = b.near AND a.k10 = b.k10", rows=FEWER),
     "join_band_retracted": Shape(
         "SELECT a.id, b.v FROM c a LEFT JOIN (SELECT * FROM c) b ON a.id > b.id AND a.id <= b.id + 3",
         "SELECT a.id, b.v FROM c a LEFT JOIN (SELECT *, id + unnest([1, 2, 3]) AS near FROM c) b ON a.id = b.near",
@@ -126,7 +130,10 @@ SHAPES = {
     "semi_inequality": Shape(
         "SELECT id, v FROM c a WHERE EXISTS (SELECT 1 FROM t b WHERE b.k2 = MOD(a.usr, 2) AND b.v > a.v)",
         "SELECT id, v FROM c a JOIN (SELECT k2, MAX(v) AS m FROM t GROUP BY k2) ON k2 = usr % 2 WHERE m > v",
-        rows=FEWER),
+        rows=FEWER, settings="SET 'table.optimizer.all-time-attributes' = 'true';"),
+    "semi_other_value": Shape(
+        "SELECT id, v FROM t a WHERE EXISTS (SELECT 1 FROM t b WHERE b.k10 = a.k10 AND b.usr <> a.usr)",
+        "SELECT id, v FROM t QUALIFY MIN(usr) OVER (PARTITION BY k10) < MAX(usr) OVER (PARTITION BY k10)", rows=FEWER),
     "anti_hot_key": Shape("SELECT id, v FROM c WHERE MOD(v, 20) NOT IN (SELECT k10 FROM t)", rows=FEWER),
     "anti_inequality": Shape(
         "SELECT id, v FROM t a WHERE NOT EXISTS (SELECT 1 FROM t b WHERE b.k10 = a.k10 AND b.v > a.v)",

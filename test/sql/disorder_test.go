@@ -42,7 +42,24 @@ func TestDisorderedHotKeysAgreeWithBatchMode(t *testing.T) {
 		"SELECT MIN(id), COUNT(DISTINCT v)" + sessions + "'1' SECOND) GROUP BY k, window_start, window_end",
 		"SELECT id, TIMESTAMPDIFF(SECOND, window_start, window_end)" + sessions + "'9' SECOND)",
 		"SELECT x.id, y.id FROM latest x LEFT JOIN versions FOR SYSTEM_TIME AS OF x.ts y ON x.k = y.k",
+		"SELECT x.id, y.id FROM t x JOIN t y ON x.k = y.k AND x.id < y.id AND ABS(x.v - y.v) < 3",
+		"SELECT x.id, y.id FROM latest x LEFT JOIN latest y ON y.v - x.v > -9 AND -7 >= y.v - x.v",
+		"SELECT x.id, y.id FROM t x JOIN t y ON TIMESTAMPDIFF(MINUTE, x.ts, y.ts) = -1 AND x.v + y.v < 99",
+		"SELECT x.id, y.id FROM t x JOIN t y ON ABS(TIMESTAMPDIFF(MINUTE, y.ts, x.ts)) <= 0 AND x.v + y.v < 99",
+		"SELECT x.id, y.id FROM t x JOIN t y ON CAST(x.id AS DECIMAL(6, 1)) - CAST(y.v AS DECIMAL(6, 1)) = 2.0",
+		// These differences wrap around.
+		"SELECT x.id, y.id FROM t x JOIN t y ON (x.v - 250) * 8500000 - (y.v - 250) * 8500000 < -2130000000",
 	}
+	// Without the setting, these pair the outer values with the subquery's rows.
+	const paired = "SELECT id, v FROM t x WHERE NOT EXISTS (SELECT 1 FROM t y WHERE x.k = y.k AND "
+	direct := len(queries)
+	queries = append(queries,
+		paired+"y.v > x.v + 20)",
+		paired+"y.id > x.id AND y.id < x.id + 9 AND y.v > x.v)",
+		paired+"CAST(y.id / 380 AS STRING) <> CAST(x.id / 200 AS STRING) AND y.id > 379)",
+		paired+"MOD(x.v * y.v, 997) = 1)",
+		strings.Replace(paired, "NOT ", "", 1)+"ABS(x.v - y.id) < 2)",
+	)
 	for seed, query := range queries {
 		if testing.Short() && seed%6 > 0 {
 			continue
@@ -50,7 +67,7 @@ func TestDisorderedHotKeysAgreeWithBatchMode(t *testing.T) {
 		t.Run(query, func(t *testing.T) {
 			dir := t.TempDir()
 			steps, csv := disorderedRows(rand.New(rand.NewPCG(uint64(seed), 1)))
-			script := `SET 'table.optimizer.all-time-attributes' = 'true';
+			script := `SET 'table.optimizer.all-time-attributes' = '` + fmt.Sprint(seed < direct) + `';
 				CREATE TABLE t (id INT, k INT, v INT, f DOUBLE, ts TIMESTAMP(3),
 				WATERMARK FOR ts AS ts - INTERVAL '9' MINUTE)
 				WITH ('connector' = 'filesystem', 'path' = '` + filepath.Join(dir, "t.csv") + `', 'format' = 'csv');
@@ -93,8 +110,10 @@ func TestJoinsSkipRowsThatAnInequalityRulesOut(t *testing.T) {
 	if _, err := execute(t, query); err == nil {
 		t.Fatal("the division does not fail")
 	}
-	_, err := execute(t, query+" AND x.v BETWEEN y.v - 1 AND y.v + 2")
-	must(t, err)
+	for _, bound := range []string{"x.v BETWEEN y.v - 1 AND y.v + 2", "ABS(x.v - y.v) < 3", "y.v - x.v > -2"} {
+		_, err := execute(t, query+" AND "+bound)
+		must(t, err)
+	}
 }
 
 // disorderedRows returns the steps of a test that insert some rows, and the same rows as CSV.

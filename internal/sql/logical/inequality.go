@@ -1,17 +1,22 @@
 package logical
 
 import (
+	"math"
 	"slices"
 
 	"github.com/flink-go/flink-go/internal/sql/expr"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
-// Inequality is a part of a join's condition that compares a number or time of one input with one of the other.
+// Inequality compares a number or time of one input of a join with one of the other. The condition implies it.
 type Inequality struct {
 	Sides   [2]*expr.Expr // each over the columns of its input
 	Greater int           // the input whose side must be the greater one
 	Strict  bool
+	// An inequality that follows from a bound on a difference has Offset added to its greater side, and the sides of
+	// the join's first inequality. It holds only while those are less than Span apart, because the difference may wrap
+	// around.
+	Offset, Span int64
 }
 
 // Inequalities returns those of a join whose sides can be computed for any row, if overflows are allowed, and whether
@@ -20,6 +25,28 @@ func Inequalities(n *Node, j Join) (all []Inequality, whole bool) {
 	if j.Condition == nil {
 		return nil, true
 	}
+	var plain, distances []Inequality
+	parts := conjuncts(j.Condition)
+	for _, c := range parts {
+		if isCall(c, "<", "<=", ">", ">=") {
+			if sides, first, ok := n.sides(c.Args[0], c.Args[1]); ok {
+				if c.Name[0] == '<' {
+					first = 1 - first
+				}
+				plain = append(plain, Inequality{Sides: sides, Greater: first, Strict: len(c.Name) == 1})
+			}
+		}
+		for _, q := range n.distanceBounds(c) {
+			if len(distances) == 0 || slices.EqualFunc(q.Sides[:], distances[0].Sides[:], (*expr.Expr).Equal) {
+				distances = append(distances, q)
+			}
+		}
+	}
+	return append(distances, plain...), len(plain) == len(parts)
+}
+
+// sides returns two values of a join's condition as the Sides of an Inequality, and the input of the first value.
+func (n *Node) sides(a, b *expr.Expr) (sides [2]*expr.Expr, first int, ok bool) {
 	width := len(n.Inputs[0].Columns)
 	var safe func(e *expr.Expr) bool
 	safe = func(e *expr.Expr) bool {
@@ -31,21 +58,52 @@ func Inequalities(n *Node, j Join) (all []Inequality, whole bool) {
 		return (class == vector.Ints || class == vector.Floats) && len(ColumnsOf(e)) > 0 && within(e, from, to) &&
 			e.Dependencies()&^expr.OnOverflow == 0 && safe(e)
 	}
-	parts := conjuncts(j.Condition)
-	for _, c := range parts {
-		for left := 0; left < 2 && isCall(c, "<", "<=", ">", ">="); left++ {
-			a, b := c.Args[left], c.Args[1-left]
-			if !isSide(a, 0, width) || !isSide(b, width, width+len(n.Inputs[1].Columns)) {
-				continue
-			}
-			q := Inequality{Sides: [2]*expr.Expr{a, Shift(b, -width)}, Greater: left, Strict: len(c.Name) == 1}
-			if c.Name[0] == '<' {
-				q.Greater = 1 - left
-			}
-			all = append(all, q)
+	if !within(a, 0, width) {
+		a, b, first = b, a, 1
+	}
+	if !isSide(a, 0, width) || !isSide(b, width, width+len(n.Inputs[1].Columns)) {
+		return sides, 0, false
+	}
+	return [2]*expr.Expr{a, Shift(b, -width)}, first, true
+}
+
+// distanceBounds returns what follows from a condition such as a.x - b.x < 9, ABS(a.x - b.x) <= 9 or
+// TIMESTAMPDIFF(SECOND, a.t, b.t) >= 9.
+func (n *Node) distanceBounds(c *expr.Expr) (all []Inequality) {
+	comparison, operand, literal, ok := comparesToLiteral(c)
+	if !ok || vector.ClassOf(literal.Type) != vector.Ints || literal.Type.Scale != operand.Type.Scale {
+		return nil
+	}
+	absolute := isCall(operand, "ABS")
+	if absolute {
+		operand = operand.Args[0]
+	}
+	d, ok := operand.AsDifference()
+	if !ok {
+		return nil
+	}
+	sides, minuend, ok := n.sides(d.Minuend, d.Subtrahend)
+	bound := literal.Value.Int
+	if limit := math.MaxInt64 / 2 / d.Unit; !ok || bound > limit || bound < -limit {
+		return nil
+	}
+	// exceeds notes by how many whole units at most the side of an input is above the other.
+	exceeds := func(input int, most int64) {
+		if comparison == "<" || comparison == ">" {
+			most--
+		}
+		all = append(all, Inequality{Sides: sides, Greater: 1 - input, Offset: (most+1)*d.Unit - 1, Span: d.Span})
+	}
+	if comparison[0] != '>' {
+		exceeds(minuend, bound)
+		if absolute {
+			exceeds(1-minuend, bound)
 		}
 	}
-	return all, len(all) == len(parts)
+	if comparison[0] != '<' && !absolute {
+		exceeds(1-minuend, -bound)
+	}
+	return all
 }
 
 // WithDirectSemiJoins makes the correlated conditions of EXISTS and IN those of their joins, as batch mode does. The

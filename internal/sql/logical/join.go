@@ -89,8 +89,10 @@ func (j Join) describe(n *Node, d describer) string {
 		return words(d.column(j.Keys[0][i]), when(!j.NullSafe[i], "="), when(j.NullSafe[i], "IS NOT DISTINCT FROM"),
 			d.column(len(n.Inputs[0].Columns)+j.Keys[1][i]))
 	})
-	if j.Condition != nil {
-		conditions = append(conditions, j.Condition.Format(d.column))
+	if c := j.Condition; c != nil && isCall(c, "OR") && len(conditions) > 0 {
+		conditions = append(conditions, "("+c.Format(d.column)+")")
+	} else if c != nil {
+		conditions = append(conditions, c.Format(d.column))
 	}
 	text := words(string(j.Kind), when(len(conditions) > 0, "on"), strings.Join(conditions, " AND "))
 	if j.Temporal {

@@ -72,6 +72,7 @@ func Plan(s Settings, uids *identity.UIDs, outputs []Output) ([]*Node, error) {
 	}
 	p.nameQueues(targets)
 	p.limitReading()
+	p.limitPairs()
 	keepAlive(sinks...)
 	p.identities.Finish()
 	return sinks, p.err
@@ -86,6 +87,7 @@ func PlanChanges(s Settings, uids *identity.UIDs, o Output) (*Node, error) {
 	targets.add(changes, o)
 	p.nameQueues(targets)
 	p.limitReading()
+	p.limitPairs()
 	keepAlive(changes)
 	p.identities.Finish()
 	return changes, p.err

@@ -25,6 +25,8 @@ func on[Op logical.Operator](name string, apply func(*planner, *logical.Node, Op
 	}}
 }
 
+const appendJoinRule = "append-join"
+
 // rules are tried in this order. A node to which none applies is refused.
 var rules []rule
 
@@ -63,7 +65,7 @@ func init() {
 		on("predict", (*planner).predict),
 		on("train", (*planner).train),
 		on("temporal-join", (*planner).temporalJoin),
-		on("append-join", (*planner).appendJoin),
+		on(appendJoinRule, (*planner).appendJoin),
 		on("join", (*planner).join),
 	}
 }

@@ -16,6 +16,7 @@ type appendJoin struct {
 	pairing
 	stored [2]rowList // a *backend.List with a time to live
 	index  *joinIndex
+	first  *firstPairs // nil unless the operator has OnePairPerRow
 
 	// With a time to live: the processing times of the last rows in stored, and of those that were kept alive since.
 	arrivals [2]*backend.List
@@ -24,6 +25,7 @@ type appendJoin struct {
 	kind        vector.Op // of the pairs of current
 	input       int
 	current     string
+	candidate   string
 	withPartner func(row any) bool
 }
 
@@ -58,6 +60,9 @@ func newAppendJoin(k *keyed) *appendJoin {
 		j.arrivals[i], j.renewals[i], k.err = arrivals, renewals, errors.Join(k.err, listErr, mapErr)
 	}
 	j.index = newJoinIndex(&j.pairing, j)
+	if k.spec.OnePairPerRow {
+		j.first = newFirstPairs(j)
+	}
 	j.withPartner = func(row any) bool {
 		j.emitPair(j.kind, j.input, j.current, *row.(*string))
 		return true
@@ -79,22 +84,40 @@ func (j *appendJoin) row(input int, r *keyedRow) {
 		}
 	}
 	j.kind, j.input, j.current = vector.Insert, input, r.payload()
-	j.emitPairs()
-	j.index.add(input, j.current)
+	if isDone := j.emitPairs(); !isDone {
+		j.index.add(input, j.current)
+	}
 	j.stored[input].Append(&j.current)
 	if j.ttl != nil {
 		j.arrivals[input].Append(&j.ttl.now)
 	}
 }
 
-// emitPairs pairs the current row with those of the other input, except most that an inequality rules out.
-func (j *appendJoin) emitPairs() {
-	if !j.index.covers(1 - j.input) {
-		j.stored[1-j.input].Each(j.withPartner)
+// emitPairs pairs the current row with those of the other input, except most that an inequality rules out. It reports
+// whether the row needs no further pairs.
+func (j *appendJoin) emitPairs() (isDone bool) {
+	if j.first != nil {
+		return j.first.emit()
+	}
+	j.eachCandidate(j.withPartner)
+	return false
+}
+
+// maxScans is how often the rows of a key are scanned before they are sorted, which costs as much as several scans.
+const maxScans = 4
+
+// eachCandidate calls yield, until it returns false, with pointers to the rows that may be partners of the current one.
+func (j *appendJoin) eachCandidate(yield func(row any) bool) {
+	other := 1 - j.input
+	isEarly := j.index.helps(other) && j.stored[j.input].Len() < maxScans && !j.index.isBuilt(other)
+	if isEarly || !j.index.covers(other) {
+		j.stored[other].Each(yield)
 		return
 	}
 	for e := range j.index.candidates(j.input, j.current) {
-		j.emitPair(j.kind, j.input, j.current, e.row())
+		if j.candidate = e.row(); !yield(&j.candidate) {
+			return
+		}
 	}
 }
 

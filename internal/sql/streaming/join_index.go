@@ -34,6 +34,9 @@ type joinIndex struct {
 	// decisive says that the join asks only whether a left row has a partner, and its whole condition is one inequality.
 	// Then the most favorable right row decides.
 	decisive bool
+	// unpaired says that the index has only the left rows that may lack a partner. That helps even without an
+	// inequality.
+	unpaired bool
 
 	state  valueState[[2]sortedRows]
 	stores [2]*ordered.Store[entry]
@@ -53,6 +56,7 @@ type indexSource interface {
 // newJoinIndex registers its states even without an inequality, so that an edit may add or remove one.
 func newJoinIndex(p *pairing, source indexSource) *joinIndex {
 	x := &joinIndex{keyed: p.keyed, source: source, state: newValue[[2]sortedRows](p.keyed, "sorted rows")}
+	x.unpaired = p.spec.OnePairPerRow
 	var whole bool
 	x.inequalities, whole = logical.Inequalities(p.node, p.op)
 	x.decisive = whole && len(x.inequalities) == 1 && !p.op.Kind.Pairs()
@@ -84,11 +88,16 @@ func (x *joinIndex) sidesOf(input int, row string) []int64 {
 		}
 		x.values = append(x.values, v.Int)
 	}
+	if len(x.inequalities) == 0 { // all rows have the same place
+		x.values = append(x.values, 0)
+	}
 	return x.values
 }
 
+func (x *joinIndex) helps(input int) bool { return len(x.inequalities) > 0 || x.unpaired && input == 0 }
+
 func (x *joinIndex) isBuilt(input int) bool {
-	if len(x.inequalities) == 0 {
+	if !x.helps(input) {
 		return false
 	}
 	both := x.state.get()
@@ -103,14 +112,14 @@ func (x *joinIndex) ref(input int) (*sortedRows, entryList) {
 
 // covers reports whether the rows of an input are sorted. It sorts them once that is worth it.
 func (x *joinIndex) covers(input int) bool {
-	if built := x.isBuilt(input); built || len(x.inequalities) == 0 {
+	if built := x.isBuilt(input); built || !x.helps(input) {
 		return built
 	}
 	if n := x.source.count(input); n == 0 || n <= maxUnindexed && !x.decisive {
 		return false
 	}
 	s, _ := x.ref(input)
-	s.Slack = slices.Repeat([]int64{-math.MaxInt64}, len(x.inequalities))
+	s.Slack = slices.Repeat([]int64{-math.MaxInt64}, max(len(x.inequalities), 1))
 	x.source.each(input, func(row string) { x.add(input, row) })
 	return true
 }
@@ -177,12 +186,14 @@ func (x *joinIndex) clearAll() {
 // between returns the places of the rows of an input that can be partners of a row with some sides.
 func (x *joinIndex) between(input int, others []int64) (rows entryList, from, to int) {
 	s, rows := x.ref(input)
-	to = rows.Len()
-	for i, other := range others {
-		q, slack := x.inequalities[i], s.Slack[i]
+	if to = rows.Len(); to == 0 {
+		return rows, 0, 0
+	}
+	for i, q := range x.inequalities {
+		other, slack := others[i], plus(s.Slack[i], q.Offset)
 		strict := q.Strict && slack == 0 // any other bound may have been cut to the range of integers
 		switch {
-		case slack == unknownSlack:
+		case slack == unknownSlack, q.Span > 0 && !allWithin(rows, other, q.Span):
 		case q.Greater == input:
 			least := plus(other, -slack)
 			from = max(from, rows.Search(func(e entry) bool { return e.At > least || e.At == least && !strict }))
@@ -192,6 +203,11 @@ func (x *joinIndex) between(input int, others []int64) (rows entryList, from, to
 		}
 	}
 	return rows, from, to
+}
+
+// allWithin reports whether the places of all rows are less than a span from a place.
+func allWithin(rows entryList, place, span int64) bool {
+	return rows.At(0).At > plus(place, -span) && rows.Last().At < plus(place, span)
 }
 
 // candidates yields rows of the other input, which must be covered, among which are the partners of a row. If the index

@@ -93,6 +93,9 @@ type Keyed struct {
 	EachChange bool
 	// RankLimit lets a revised OVER leave out the rows that its only consumer drops.
 	RankLimit logical.RankLimit
+	// OnePairPerRow lets an AppendJoin leave out the further pairs of a left row, because its only consumer asks
+	// whether there is any.
+	OnePairPerRow bool
 	// KeyByKey sorts the input, so that the operator holds one key at a time. It must emit only at the end.
 	KeyByKey bool
 

@@ -1,0 +1,35 @@
+package physical
+
+import (
+	"slices"
+
+	"github.com/flink-go/flink-go/internal/sql/expr"
+	"github.com/flink-go/flink-go/internal/sql/logical"
+)
+
+// limitPairs speeds up a correlated EXISTS. Its plan pairs the distinct outer values with the rows of the subquery, and
+// then only asks whether a value has any pair. So one pair for each is enough, if none is ever retracted. The operators
+// and their stored rows stay the same. It runs when it is known which nodes have several consumers.
+func (p *planner) limitPairs() {
+	for _, n := range p.planned {
+		asking, isJoin := n.Rows.Op.(logical.Join)
+		if _, keyed := n.Op.(Keyed); !keyed || !isJoin || asking.Kind.Pairs() {
+			continue
+		}
+		values := n.Inputs[1].Inputs[0]
+		projection, projects := values.Rows.Op.(logical.Project)
+		if !projects || values.shared {
+			continue
+		}
+		pairs := values.Inputs[0]
+		if _, filters := pairs.Op.(Chain); !filters || pairs.shared || pairs.Rule != appendJoinRule {
+			continue
+		}
+		needsMore := func(e *expr.Expr) bool {
+			return e.Kind == expr.KindCall || e.Kind == expr.KindColumn && e.Index >= len(pairs.Rows.Inputs[0].Columns)
+		}
+		if pairs.Rows.Op.(logical.Join).Condition.Deterministic() && !slices.ContainsFunc(projection.Exprs, needsMore) {
+			pairs.Inputs[0].Op.(Keyed).OnePairPerRow = true
+		}
+	}
+}
