@@ -101,12 +101,13 @@ func TestDisorderedHotKeysAgreeWithBatchMode(t *testing.T) {
 	}
 }
 
-// The division fails for rows that are 100 apart, which a join that goes by the inequalities never compares.
+// The division fails for the pair of 200 and 100, which a join that goes by the inequalities never compares. An input
+// is sorted only beyond 64 rows, so a pair with a smaller value would depend on which input is faster.
 func TestJoinsSkipRowsThatAnInequalityRulesOut(t *testing.T) {
 	const query = `CREATE TABLE t (v INT) WITH ('connector' = 'datagen', 'fields.v.kind' = 'sequence',
 		'fields.v.start' = '1', 'fields.v.end' = '200');
 		SET 'parallelism.default' = '1';
-		SELECT x.v FROM t x LEFT JOIN t y ON 1 / (x.v - y.v - 100) <> 7`
+		SELECT x.v FROM t x LEFT JOIN t y ON 1 / (ABS(x.v - 200) + ABS(y.v - 100)) <> 7`
 	if _, err := execute(t, query); err == nil {
 		t.Fatal("the division does not fail")
 	}
