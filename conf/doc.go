@@ -1,5 +1,6 @@
 // Package conf (jobs do not need it) reads the configuration: one typed option per key, with Flink's names and
-// defaults where Flink has the key. It is the only importer of viper.
+// defaults where Flink has the key. It is the only importer of viper, which chooses among the sources of a value.
+// Viper's parser is not used: it would fold case, split keys at dots and lose the line numbers that errors need.
 //
 // A value comes from, last one wins: the option's default, the file in FLINK_CONF_DIR (config.yaml, nested, or
 // flink-conf.yaml, flat), the environment (FLINKGO_REST_PORT for rest.port), and -D flags. Load reads them all,

@@ -17,7 +17,8 @@
 //
 // Each call returns when the program has processed all its input. Only Advance moves processing time, which fires
 // timers, timeouts and processing-time windows in order. The program's goroutines, such as the calls of Async, run in
-// real time, and Want waits for them. StateEntries and Timers show whether an operator releases its state.
+// real time, and Want waits for them: up to 10 s if the program is known to have some, and otherwise 0.5 s.
+// StateEntries and Timers show whether an operator releases its state.
 //
 // # A single operator
 //

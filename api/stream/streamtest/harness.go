@@ -19,6 +19,9 @@ import (
 // Harness runs a program and lets a test control the sources and sinks that have a UID. Use it only on the test's
 // goroutine.
 type Harness struct {
+	// Input enters at the source's reader, so that watermarks are generated as in a job. All subtasks run on the test's
+	// goroutine, because testing/synctest would force every test into a bubble without fixing their order.
+
 	t        testing.TB
 	build    func(env *stream.Env)
 	options  options
