@@ -189,8 +189,9 @@ func (x *joinIndex) between(input int, others []int64) (rows entryList, from, to
 	if to = rows.Len(); to == 0 {
 		return rows, 0, 0
 	}
-	for i, q := range x.inequalities {
-		other, slack := others[i], plus(s.Slack[i], q.Offset)
+	for i, other := range others[:len(x.inequalities)] {
+		q := x.inequalities[i]
+		slack := plus(s.Slack[i], q.Offset)
 		strict := q.Strict && slack == 0 // any other bound may have been cut to the range of integers
 		switch {
 		case slack == unknownSlack, q.Span > 0 && !allWithin(rows, other, q.Span):
