@@ -118,7 +118,7 @@ func (d *Dispatcher) workOf(r *jobManagerRunner, mv *jobMove, step move.Step) st
 		case move.Joining:
 			err = d.join(ctx, mv.refill, from, request.GetTriggerId())
 		case move.Reconciling:
-			err = d.awaitReconciled(ctx, master)
+			err = d.awaitReconciled(ctx, master, from)
 		case move.Reserving:
 			err = master.Reserve(ctx, next)
 		case move.Preparing:

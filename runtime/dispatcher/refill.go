@@ -174,11 +174,14 @@ func (d *Dispatcher) checkpointFilling(ctx context.Context, f *jobRefill, id str
 
 // awaitReconciled returns when a checkpoint shows that all sinks have received the refilled rows. It also returns when
 // the job restarts, so that the move does not block an upgrade that could fix the failure.
-func (d *Dispatcher) awaitReconciled(ctx context.Context, master JobMaster) error {
+//
+// The old version's last checkpoint, halted, says nothing about this refill. It may still be the latest one, because
+// the trial ends as soon as the JobMaster begins to store the next.
+func (d *Dispatcher) awaitReconciled(ctx context.Context, master JobMaster, halted move.Checkpoint) error {
 	first, err := inspect(ctx, master)
-	var read move.Checkpoint
+	read := halted
 	for job := first; err == nil && job.Restarts == first.Restarts; job, err = inspect(ctx, master) {
-		if job.Latest != read {
+		if job.Latest.ID > read.ID {
 			read = job.Latest
 			// fails if a newer checkpoint has subsumed it
 			meta, err := checkpoint.Read(ctx, d.cfg.Storage, read.Location)
