@@ -25,6 +25,9 @@ class Shape:
 
 FEWER = 30_000  # rows, where a million are not cheap
 NEVER = "'99' DAY"  # as a lag: all rows wait for the end
+WITHIN_A_SECOND = (  # the equality of whole seconds keeps DuckDB's join linear
+    "SELECT a.id, b.v FROM (SELECT *, epoch_ms(ts) // 1000 + unnest(range(2)) AS near FROM t) a JOIN t b "
+    "ON near = epoch_ms(b.ts) // 1000 AND a.k10 = b.k10 AND b.ts BETWEEN a.ts AND a.ts + INTERVAL 1 SECOND")
 
 
 def latest(key: str) -> str:
@@ -139,14 +142,9 @@ SHAPES = {
         "SELECT id, v FROM t a WHERE NOT EXISTS (SELECT 1 FROM t b WHERE b.k10 = a.k10 AND b.v > a.v)",
         "SELECT id, v FROM t QUALIFY v = MAX(v) OVER (PARTITION BY k10)", rows=FEWER),
     "interval_many_keys": Shape(interval("JOIN", "usr", "'30' MINUTE")),
-    "interval_narrow": Shape(
-        interval("JOIN", "k10", "'1' SECOND"),
-        "SELECT a.id, b.v FROM (SELECT *, id + unnest(range(4)) AS near FROM t) a JOIN t b "
-        "ON near = b.id AND a.k10 = b.k10", minutes=500, longer=True),
+    "interval_narrow": Shape(interval("JOIN", "k10", "'1' SECOND"), WITHIN_A_SECOND, minutes=500, longer=True),
     "interval_lagging": Shape(
-        interval("LEFT JOIN", "k10", "'1' SECOND"),
-        "SELECT a.id, b.v FROM (SELECT *, id + unnest(range(4)) AS near FROM t) a JOIN t b "
-        "ON near = b.id AND a.k10 = b.k10", minutes=500, longer=True, lag=NEVER),
+        interval("LEFT JOIN", "k10", "'1' SECOND"), WITHIN_A_SECOND, minutes=500, longer=True, lag=NEVER),
     "window_join": Shape(
         f"SELECT a.id, b.v FROM {TUMBLING} a LEFT JOIN (SELECT * FROM {TUMBLING} WHERE id < 5) b "
         f"ON a.k10 = b.id AND {SAME_WINDOW}",
