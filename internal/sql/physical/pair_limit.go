@@ -8,12 +8,12 @@ import (
 )
 
 // limitPairs speeds up a correlated EXISTS. Its plan pairs the distinct outer values with the rows of the subquery, and
-// then only asks whether a value has any pair. So one pair for each is enough, if none is ever retracted. The operators
-// and their stored rows stay the same. It runs when it is known which nodes have several consumers.
+// then only asks whether a value has any pair. So one pair for each is enough, if none is ever retracted or expires.
+// The operators and their stored rows stay the same. It runs when it is known which nodes have several consumers.
 func (p *planner) limitPairs() {
 	for _, n := range p.planned {
 		asking, isJoin := n.Rows.Op.(logical.Join)
-		if _, keyed := n.Op.(Keyed); !keyed || !isJoin || asking.Kind.Pairs() {
+		if op, keyed := n.Op.(Keyed); !keyed || !isJoin || asking.Kind.Pairs() || op.Expires() {
 			continue
 		}
 		values := n.Inputs[1].Inputs[0]
@@ -28,8 +28,12 @@ func (p *planner) limitPairs() {
 		needsMore := func(e *expr.Expr) bool {
 			return e.Kind == expr.KindCall || e.Kind == expr.KindColumn && e.Index >= len(pairs.Rows.Inputs[0].Columns)
 		}
-		if pairs.Rows.Op.(logical.Join).Condition.Deterministic() && !slices.ContainsFunc(projection.Exprs, needsMore) {
-			pairs.Inputs[0].Op.(Keyed).OnePairPerRow = true
+		join, condition := pairs.Inputs[0].Op.(Keyed), pairs.Rows.Op.(logical.Join).Condition
+		if !join.Expires() && condition.Deterministic() && !slices.ContainsFunc(projection.Exprs, needsMore) {
+			join.OnePairPerRow = true
+			// The join's index now lacks the rows that have a partner. Adding a TTL must count as an edit, which
+			// drops that index.
+			p.identities.Note("one pair for each row of " + join.Identity.UID)
 		}
 	}
 }
