@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/internal/engine/function"
+	"github.com/flink-go/flink-go/internal/engine/plan"
 )
 
 // SinkInfo is what To needs to know of a sink when the graph is built.
@@ -21,6 +22,8 @@ type SinkInfo struct {
 	CleansUp bool
 	// NeedsStages says that the sink works only if a batch job runs in stages, whatever the defaults for checkpoints.
 	NeedsStages bool
+	// Committer is for this module's connectors that commit once for all subtasks. Others leave it nil.
+	Committer *plan.Committer
 }
 
 // DescribeSink returns sink with a description. If the result is wrapped in another Sink, To cannot see the description

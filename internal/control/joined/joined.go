@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/engine/refill"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
@@ -33,6 +34,9 @@ func Blank(filled *checkpoint.Metadata) *checkpoint.Metadata {
 }
 
 func isInFlight(s *pb.StateSection) bool { return s.GetKind() == string(snapshot.Channel) }
+
+// sinkOf returns the UID of an operator, or that of the sink for which it commits.
+func sinkOf(ref *pb.OperatorRef) string { return strings.TrimPrefix(ref.GetUid(), function.CommitterPrefix) }
 
 // Join returns the checkpoint. It combines the state of the filling job with that of the halted job's sinks and kept
 // statements, and refers to the files of both.
@@ -58,7 +62,7 @@ func (r Refill) Join(halted, filled *checkpoint.Metadata) *pb.CheckpointMetadata
 		}
 		// A sink that has never been opened must not look restored.
 		keepOnly(v, filled.URL, func(ref *pb.OperatorRef) *pb.OperatorRef {
-			if _, isSink := r.Targets[ref.GetUid()]; isSink {
+			if _, isSink := r.Targets[sinkOf(ref)]; isSink {
 				return nil
 			}
 			return ref
@@ -73,7 +77,7 @@ func (r Refill) Join(halted, filled *checkpoint.Metadata) *pb.CheckpointMetadata
 	for _, v := range old.GetVertices() {
 		carried := map[*pb.OperatorRef]*pb.OperatorRef{}
 		for _, ref := range v.GetOperators() {
-			if uid := ref.GetUid(); slices.Contains(r.Carried, uid) && refs[uid] != nil {
+			if uid := ref.GetUid(); slices.Contains(r.Carried, sinkOf(ref)) && refs[uid] != nil {
 				carried[ref] = refs[uid]
 				if t := r.Targets[uid]; t.Kind == refill.Topic && !t.OtherKey {
 					carried[v.GetOperators()[0]] = refs[r.UID(refill.Present, uid)]
@@ -89,7 +93,7 @@ func (r Refill) Join(halted, filled *checkpoint.Metadata) *pb.CheckpointMetadata
 				ofTask := s.GetKind() == string(snapshot.Raw) && strings.HasPrefix(s.GetName(), "task/")
 				keyed := s.GetKind() == string(snapshot.Keyed) || s.GetKind() == string(snapshot.Disk)
 				if ofTask || isInFlight(s) || bytes.Equal(s.GetOperator(), v.GetOperators()[0].GetId()) &&
-					!slices.Contains(r.Carried, v.GetOperators()[0].GetUid()) && !keyed {
+					!slices.Contains(r.Carried, sinkOf(v.GetOperators()[0])) && !keyed {
 					s.Operator = nil
 				}
 			}

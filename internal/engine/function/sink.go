@@ -31,6 +31,9 @@ type Transaction struct {
 // TransactionsSection is the section of a checkpoint with one Transaction per block, as JSON.
 const TransactionsSection = "transactions"
 
+// CommitterPrefix turns the UID of a sink into that of the operator that commits for all its subtasks.
+const CommitterPrefix = "committer: "
+
 // RestoredTransactions returns the pending transactions of all subtasks in the restored checkpoint, for a Sink that
 // opens a Transactional writer. These will be committed, and any other leftovers of earlier attempts will not.
 func (c *RuntimeContext) RestoredTransactions() ([]Transaction, error) {

@@ -17,6 +17,8 @@ type Base struct {
 	Output *Type // nil for a sink
 	// Endless tells a sink that the job has an unbounded source.
 	Endless bool
+	// Stages tells a sink that a committer reads its main output.
+	Stages bool
 	// Hash hashes a key. It is nil if the input is not keyed.
 	Hash func(key any) uint64
 	// Timestamp is the event time of the current record or timer.

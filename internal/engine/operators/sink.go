@@ -2,6 +2,7 @@ package operators
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/flink-go/flink-go/graph/operator"
@@ -45,6 +46,14 @@ type (
 		PrepareCheckpoint(checkpoint int64) ([]function.Prepared, error)
 	}
 )
+
+// Stager is a Writer whose output a committer makes visible for all subtasks at once. That is a second sink, with
+// parallelism 1, which reads the main output of this one.
+type Stager interface {
+	// Stage makes the records since its last call durable, and emits what the committer must know of them. It is called
+	// before each checkpoint and after the last record.
+	Stage(emit func([]byte)) error
+}
 
 // earlyPublisher is a transactional writer whose output can become visible without Prepare. Any goroutine asks it.
 type earlyPublisher interface{ PublishesEarly() bool }
@@ -98,6 +107,7 @@ type sinkOperator struct {
 	w      Writer
 	object any // w, or the function object that it adapts: has the optional methods
 	timed  watermarkWriter
+	stager Stager // nil: w is none
 
 	// Of a transactional writer:
 	tx    transactional // nil: w is none
@@ -107,11 +117,18 @@ type sinkOperator struct {
 	stop  int64 // the checkpoint with which the task stops, 0: none
 }
 
+var errNeedsCheckpoints = &operator.PermanentError{Err: errors.New("the sink commits at checkpoints, but the job " +
+	"has unbounded input and takes none, so no row would ever appear: set execution.checkpointing.interval")}
+
 // Open implements operator.Lifecycle.
 func (n *sinkOperator) Open() error {
 	n.base.Enter()
-	if refill.FillingOf(n.base.Op.Task.Context()) != nil {
+	filling := refill.FillingOf(n.base.Op.Task.Context()) != nil
+	if filling {
 		n.open = func(*function.RuntimeContext) (Writer, error) { return n.muted, nil }
+	}
+	if n.base.Stages && n.base.Endless && !n.base.Op.Checkpointing && !filling {
+		return n.base.Failed("open sink", errNeedsCheckpoints)
 	}
 	w, err := n.open(n.base.Runtime)
 	if err != nil {
@@ -122,6 +139,7 @@ func (n *sinkOperator) Open() error {
 		n.object = a.adapted()
 	}
 	n.bind()
+	n.stager, _ = n.object.(Stager)
 	if err := function.Open(n.base.Runtime, nil); err != nil {
 		return err
 	}
@@ -213,10 +231,22 @@ func (n *sinkOperator) flush() {
 	}
 }
 
+func (n *sinkOperator) stage() {
+	if n.stager != nil {
+		n.base.Enter()
+		n.check(n.stager.Stage(func(staged []byte) { n.base.Emit(&staged, operator.NoTimestamp) }))
+	}
+}
+
 // End implements operator.Node. Transactions wait for the last checkpoint, if there will be one.
 func (n *sinkOperator) End() {
 	n.last = true
 	n.flush()
+	if n.base.Stages {
+		n.stage()
+		n.base.out.Watermark(operator.MaxWatermark)
+		n.base.out.End()
+	}
 	if n.tx != nil {
 		if n.base.Op.Checkpointing {
 			return
@@ -254,6 +284,7 @@ func (n *sinkOperator) finish() {
 func (n *sinkOperator) BeforeBarrier() {
 	if (n.tx == nil || function.DefersRejections(n.base.Runtime)) && !n.last { // Finish follows the last Flush
 		n.flush()
+		n.stage()
 	}
 }
 

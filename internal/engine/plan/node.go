@@ -12,6 +12,7 @@ import (
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/engine/sources"
 	"github.com/flink-go/flink-go/internal/sys/clip"
@@ -43,6 +44,8 @@ type Node struct {
 
 	skips   *bool // failed records; nil: as the Plan says
 	inFront *Node // an operator of the same verb that shares the policy; nil: none
+
+	committer *Node // of a sink; nil: none
 }
 
 // Fault reports a validation error at the line of the program that added the operator.
@@ -174,6 +177,9 @@ func (n *Node) SetUID(uid string) {
 		return
 	}
 	n.UID = uid
+	if n.committer != nil {
+		n.committer.SetUID(function.CommitterPrefix + uid)
+	}
 }
 
 // SetName names the operator.
@@ -183,6 +189,9 @@ func (n *Node) SetName(name string) {
 		return
 	}
 	n.Name = name
+	if n.committer != nil {
+		n.committer.Name = committerName(name)
+	}
 }
 
 // SetGroup sets the slot sharing group.

@@ -16,17 +16,30 @@ type Sink struct {
 	Claim  string   // something that the sink needs exclusively, such as a topic
 	// See stream.SinkInfo.
 	CleansUp, NeedsStages bool
+	Committer             *Committer // nil: each subtask commits for itself, if at all
 
 	Open operators.OpenWriter
 	// New is operators.Sink for the way in which the writers take records.
 	New func(*operators.Base, operators.OpenWriter) operator.Instance
 }
 
+// Committer describes the operator that commits for all subtasks of a sink, whose writers are operators.Stagers.
+type Committer struct {
+	// Open returns a transactional Writer of []byte. It gets the records of each Stager in their order.
+	Open operators.OpenWriter
+	// Key, unless it is nil, brings the records of each key to one writer.
+	Key *operators.Key
+}
+
 // To adds a sink that reads f.
 func (f *Stream) To(sink Sink) *Node {
+	if c := sink.Committer; c != nil && c.Key != nil {
+		f = f.ShipByKey(c.Key)
+	}
 	n := f.Consume(graph.Sink, "To", nil, func(b *operators.Base) (operator.Instance, error) {
 		function.SetSinkClaims(b.Runtime, &f.plan.claims)
 		b.Endless = slices.ContainsFunc(f.plan.nodes, func(n *Node) bool { return n.unbounded })
+		b.Stages = sink.Committer != nil
 		return sink.New(b, sink.Open), nil
 	})
 	n.Name, n.Emission = cleanName(sink.Name, "Sink"), operator.EmissionOne
@@ -37,8 +50,16 @@ func (f *Stream) To(sink Sink) *Node {
 	if sink.Claim != "" {
 		f.plan.claims = append(f.plan.claims, sink.Claim)
 	}
+	if sink.Committer != nil {
+		// Barriers never overtake the records of a broadcast edge, so a checkpoint has all that was staged for it.
+		staged := n.AddOutput(operators.TypeOf[[]byte]()).Ship(graph.Broadcast, nil)
+		n.committer = staged.To(Sink{Name: committerName(n.Name), Open: sink.Committer.Open, New: operators.Sink[*[]byte]})
+		n.committer.Parallelism = 1
+	}
 	return n
 }
+
+func committerName(sink string) string { return cleanName(sink+": Committer", "") }
 
 // Stream returns a handle of a sink, for its dead letters. It has no records.
 func (n *Node) Stream() *Stream { return &Stream{plan: n.plan, parts: []part{{node: n}}} }
