@@ -79,6 +79,7 @@ func TestSoleImporters(t *testing.T) {
 		"github.com/colinmarc/hdfs":           {"runtime/checkpoint/storage/hdfs"},
 		"k8s.io":                              {"internal/deploy/kubernetes"},
 		"github.com/brianvoe/gofakeit":        {"internal/sql/connect/fake"},
+		"github.com/go-sql-driver":            {"internal/client/mysql"},
 		"github.com/jackc": {
 			"internal/client/postgres", "internal/leader/pgwire", "test/sql", "test/sqlconnectors", "test/e2e", "bench/reads",
 		},

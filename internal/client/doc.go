@@ -12,6 +12,7 @@
 // the package of the same name in connectors exports what programs need.
 //
 //	kafka           reads and writes the topics of Apache Kafka
+//	mysql           reads and writes the tables of MySQL and MariaDB
 //	postgres        reads, captures and writes the tables of PostgreSQL
 //	connectortest   runs any source or sink without a cluster
 package client

@@ -7,6 +7,7 @@
 //	parquettest    Parquet files in random layouts
 //	stagedjob      a batch job that shows whether TaskManagers follow its stages
 //	fakemesos      a Mesos master with agents
+//	mysqltest      real MySQL and MariaDB servers
 //	prereq         skips a test whose server is missing, and fails it in CI
 //	programs       builds the commands and jobs that tests run as processes
 //	release        builds programs of the released commits

@@ -16,6 +16,7 @@
 //	datagentable   the connectors datagen and faker
 //	filetable      the connector filesystem
 //	kafkatable     the connectors kafka and upsert-kafka
+//	mysqltable     the connector mysql-cdc, and jdbc for MySQL and MariaDB
 //	nettytable     the connector netty
 //	pgtable        the connectors jdbc and postgres-cdc
 //	printtable     the connectors print and blackhole

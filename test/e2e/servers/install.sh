@@ -26,6 +26,8 @@ java=$!
 trap wait EXIT
 install postgres pyformats pytrees pylearn llama duckdb prometheus schemathesis kubernetes
 POSTGRES_VERSION=18 install postgres
+install mysql
+MYSQL_VERSION=mariadb install mysql
 # These come last, when test-all has compiled many of their libraries.
 install s3 gcs
 wait $java

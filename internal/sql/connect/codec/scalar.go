@@ -192,3 +192,11 @@ func appendShortDecimal(dst []byte, t *types.Type, x vector.Value) []byte {
 }
 
 func isFinite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
+
+// WithoutZeroFraction returns a decimal number as an integer, if it is one.
+func WithoutZeroFraction(number string) string {
+	if whole, fraction, _ := strings.Cut(number, "."); strings.Trim(fraction, "0") == "" {
+		return whole
+	}
+	return number
+}

@@ -53,29 +53,7 @@ const (
 type pgText struct {
 	zone     *time.Location
 	debezium *debeziumValues // nil unless the table is captured
-	json     map[*types.Type]*jsonValue
-}
-
-// jsonValue converts nested values as the member "v" of an object.
-type jsonValue struct {
-	decoder codec.Decoder
-	encoder codec.Encoder
-	batch   *vector.Batch
-}
-
-func (p *pgText) jsonOf(t *types.Type) *jsonValue {
-	if p.json[t] == nil {
-		if p.json == nil {
-			p.json = map[*types.Type]*jsonValue{}
-		}
-		fields := []codec.Field{{Name: "v", Type: *t}}
-		p.json[t] = &jsonValue{
-			codec.JSON{}.NewDecoder(fields), codec.JSON{ISO8601: true}.NewEncoder(fields),
-			vector.NewBatch([]types.Type{*t}),
-		}
-	}
-	p.json[t].batch.Reset()
-	return p.json[t]
+	json     codec.JSONValues
 }
 
 func checkPostgresTypes(fields []codec.Field) error {
@@ -134,11 +112,7 @@ func (p *pgText) parse(t *types.Type, text string, oid uint32) (x vector.Value, 
 		}
 		return vector.Value{Str: string(packed)}, err
 	case t.IsNested():
-		j := p.jsonOf(t)
-		if err := j.decoder.Decode(`{"v":`+text+"}", j.batch); err != nil || j.batch.Len != 1 {
-			return x, fmt.Errorf("%s is no JSON for %s: %w", display.Quote(text), t.WithNotNull(false), err)
-		}
-		return j.batch.Columns[0].Get(0), nil
+		return p.json.Parse(t, text)
 	case t.IsText():
 		return vector.Value{Str: text}, nil
 	case t.Kind == types.Binary || t.Kind == types.Varbinary:
@@ -152,17 +126,10 @@ func (p *pgText) parse(t *types.Type, text string, oid uint32) (x vector.Value, 
 	case t.IsTimestamp():
 		return p.parseTimestamp(t, text, oid)
 	case t.IsInteger() && oid == oidNumeric:
-		text = withoutZeroFraction(text)
+		text = codec.WithoutZeroFraction(text)
 	}
 	err = codec.ParseScalar(t, text, &x)
 	return x, err
-}
-
-func withoutZeroFraction(number string) string {
-	if whole, fraction, _ := strings.Cut(number, "."); strings.Trim(fraction, "0") == "" {
-		return whole
-	}
-	return number
 }
 
 func (p *pgText) parseTimestamp(t *types.Type, text string, oid uint32) (x vector.Value, err error) {
@@ -249,11 +216,7 @@ func (p *pgText) format(t *types.Type, x vector.Value, oid uint32) (string, erro
 	case t.Kind == types.Array && !isJSONColumn(oid):
 		return p.formatArray(t, x.Str, elementOIDs[oid])
 	case t.IsNested():
-		j := p.jsonOf(t)
-		j.batch.Columns[0].Append(x)
-		j.batch.EndRow(vector.Insert)
-		text, err := j.encoder.Append(nil, j.batch, 0)
-		return strings.TrimSuffix(strings.TrimPrefix(string(text), `{"v":`), "}"), err
+		return p.json.Format(t, x)
 	case vector.ClassOf(*t) == vector.Strings:
 		return x.Str, nil
 	case (t.Kind == types.Float || t.Kind == types.Double) && isIntegerColumn(oid): // which takes no exponent
@@ -267,7 +230,7 @@ func (p *pgText) format(t *types.Type, x vector.Value, oid uint32) (string, erro
 	case t.Kind == types.TimestampLTZ && (oid == oidTimestamp || oid == oidDate):
 		x.Int = calendar.Local(x.Int, p.zone)
 	case t.Kind == types.Decimal && isIntegerColumn(oid):
-		return withoutZeroFraction(string(codec.AppendScalar(nil, t, x))), nil
+		return codec.WithoutZeroFraction(string(codec.AppendScalar(nil, t, x))), nil
 	}
 	return string(codec.AppendScalar(nil, t, x)), nil
 }

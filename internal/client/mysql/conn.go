@@ -1,0 +1,215 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	mysqldriver "github.com/go-sql-driver/mysql"
+
+	"github.com/flink-go/flink-go/api/stream"
+)
+
+const connectTimeout = 30 * time.Second
+
+// sessionSettings fix the text form of values and refuse those that do not fit, whatever the server's defaults. The
+// timeouts of a year allow for backpressure and for idle sinks.
+const sessionSettings = `SET NAMES utf8mb4; SET time_zone = '+00:00', autocommit = 1, sql_auto_is_null = 0,
+	sql_mode = 'STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_AUTO_VALUE_ON_ZERO', sql_safe_updates = 0,
+	sql_select_limit = 18446744073709551615, sql_big_selects = 1, completion_type = 0,
+	net_write_timeout = 31536000, wait_timeout = 31536000`
+
+// Login is what a session was opened with, for one of another protocol to the same server.
+type Login struct {
+	Address, User, Password string
+	TLS                     *tls.Config // nil unless the session is encrypted
+}
+
+// Conn is a session. It belongs to one goroutine.
+type Conn struct {
+	MariaDB bool
+	Version string
+	ID      string // as in the process list
+	Login   Login
+
+	maxPacket int
+	socket    net.Conn
+	session   session
+}
+
+type session interface {
+	driver.Conn
+	driver.ExecerContext
+	driver.QueryerContext
+}
+
+// Connect opens a session in UTC with the first of the addresses that accepts it.
+func Connect(ctx context.Context, s Settings) (*Conn, error) {
+	user, password, err := s.Credentials()
+	if err != nil {
+		return nil, err
+	}
+	err = errors.New("there is no address to connect to")
+	for _, address := range s.Addresses {
+		c := &Conn{Login: Login{Address: address, User: user, Password: password}}
+		if err = c.open(ctx, s); err == nil {
+			return c, nil
+		}
+		c.Close()
+		err = fmt.Errorf("connect to %s: %w", address, err)
+	}
+	return nil, err
+}
+
+func (c *Conn) open(ctx context.Context, s Settings) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.ConnectTimeout, connectTimeout))
+	defer cancel()
+	config := mysqldriver.NewConfig()
+	config.Net, config.Addr, config.DBName = "tcp", c.Login.Address, s.Database
+	config.User, config.Passwd = c.Login.User, c.Login.Password
+	config.ReadTimeout, config.Logger, config.MultiStatements = s.SocketTimeout, &mysqldriver.NopLogger{}, true
+	config.MaxAllowedPacket, config.AllowFallbackToPlaintext = 1<<30, s.TLSMode == Preferred
+	config.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
+		c.socket, err = new(net.Dialer).DialContext(ctx, network, address)
+		return c.socket, err
+	}
+	secure, err := s.tlsConfig(c.Login.Address)
+	if err != nil {
+		return err
+	}
+	config.TLS = secure
+	connector, err := mysqldriver.NewConnector(config)
+	if err != nil {
+		return err
+	}
+	opened, err := connector.Connect(ctx)
+	if err != nil {
+		return classify(err)
+	}
+	c.session = opened.(session)
+	if s.Variables != "" {
+		if err := c.Exec(ctx, "SET "+s.Variables); err != nil {
+			return fmt.Errorf("set the session variables: %w", err)
+		}
+	}
+	return c.configure(ctx, secure)
+}
+
+func (c *Conn) configure(ctx context.Context, secure *tls.Config) error {
+	facts, err := c.Rows(ctx, sessionSettings+"; SELECT VERSION(), CONNECTION_ID(), @@max_allowed_packet")
+	if err != nil {
+		return fmt.Errorf("configure the session: %w", err)
+	}
+	c.Version, c.ID, c.MariaDB = facts[0][0], facts[0][1], strings.Contains(facts[0][0], "MariaDB")
+	if c.maxPacket, err = strconv.Atoi(facts[0][2]); err != nil {
+		return err
+	}
+	unlimited := "SET max_execution_time = 0"
+	if c.MariaDB {
+		unlimited = "SET max_statement_time = 0"
+	}
+	cipher, err := c.Rows(ctx, unlimited+"; SHOW SESSION STATUS LIKE 'Ssl_cipher'")
+	if len(cipher) > 0 && cipher[0][1] != "" {
+		c.Login.TLS = secure
+	}
+	return err
+}
+
+// Close ends the session, and the server rolls back its transaction. c may be nil.
+func (c *Conn) Close() {
+	if c == nil || c.session == nil {
+		return
+	}
+	_ = c.socket.SetDeadline(time.Now().Add(time.Second)) // nothing depends on a clean goodbye
+	_ = c.session.Close()
+}
+
+// Exec runs statements, up to the first that fails.
+func (c *Conn) Exec(ctx context.Context, sql string) error {
+	_, err := c.session.ExecContext(ctx, sql, nil)
+	return classify(err)
+}
+
+// Query runs statements, and lends each row of the first result to a function. If that fails, the session is closed.
+func (c *Conn) Query(ctx context.Context, sql string, each func(values [][]byte) error) error {
+	rows, err := c.session.QueryContext(ctx, sql, nil)
+	if err != nil {
+		return classify(err)
+	}
+	n := len(rows.Columns())
+	row, values, numbers := make([]driver.Value, n), make([][]byte, n), make([]byte, 0, 32*n)
+	for err = rows.Next(row); err == nil; err = rows.Next(row) {
+		numbers = numbers[:0]
+		for i, v := range row {
+			start := len(numbers)
+			switch v := v.(type) {
+			case int64:
+				numbers = strconv.AppendInt(numbers, v, 10)
+			case float32:
+				numbers = strconv.AppendFloat(numbers, float64(v), 'g', -1, 64)
+			case float64:
+				numbers = strconv.AppendFloat(numbers, v, 'g', -1, 64)
+			default:
+				values[i], _ = v.([]byte)
+				continue
+			}
+			values[i] = slices.Clip(numbers[start:])
+		}
+		if err := each(values); err != nil {
+			_ = c.socket.Close() // or the driver would read all other rows
+			_ = rows.Close()
+			return err
+		}
+	}
+	if closeErr := rows.Close(); errors.Is(err, io.EOF) {
+		err = closeErr
+	}
+	return classify(err)
+}
+
+// Rows returns the first result of some statements. NULL is "".
+func (c *Conn) Rows(ctx context.Context, sql string) (rows [][]string, err error) {
+	err = c.Query(ctx, sql, func(values [][]byte) error {
+		row := make([]string, len(values))
+		for i, v := range values {
+			row[i] = string(v)
+		}
+		rows = append(rows, row)
+		return nil
+	})
+	return rows, err
+}
+
+// Code returns the number of an error of the server, and 0 for any other.
+func Code(err error) uint16 {
+	if e, ok := errors.AsType[*mysqldriver.MySQLError](err); ok {
+		return e.Number
+	}
+	return 0
+}
+
+// classify marks an error as refused if it concerns the login (class 28), or names and privileges (42). An
+// administrator can repair these while a job restarts.
+func classify(err error) error {
+	if errors.Is(err, mysqldriver.ErrInvalidConn) || errors.Is(err, driver.ErrBadConn) {
+		return fmt.Errorf("the connection was lost: %w", err)
+	}
+	if e, ok := errors.AsType[*mysqldriver.MySQLError](err); ok {
+		if class := string(e.SQLState[:2]); class == "28" || class == "42" {
+			return stream.Refused(err)
+		}
+	}
+	return err
+}
+
+// refusal is an error that a restart of the job cannot cure.
+func refusal(format string, args ...any) error { return stream.Permanent(fmt.Errorf(format, args...)) }
