@@ -7,6 +7,7 @@ import (
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/format/sqlstate"
 )
 
@@ -103,6 +104,7 @@ func (j *sqlJob) explain(uid string, c *comparison, found []State, sections []sn
 
 // nameAfterTable labels the states of a source or sink with the title of its table.
 func (j *sqlJob) nameAfterTable(uid string, found []State) []State {
+	uid = strings.TrimPrefix(uid, function.CommitterPrefix)
 	name, isSource := strings.CutPrefix(uid, "source ")
 	if isSource {
 		uid = "table " + name

@@ -214,7 +214,7 @@ func (t *Task) flowsOf(emitted [][]*operator.Counter) []flow {
 		for k := range n.Outputs {
 			f.out = append(f.out, of(i, k)...)
 		}
-		if len(n.Outputs) == 0 && n.Emission == operator.EmissionOne {
+		if (len(n.Outputs) == 0 || n.Kind == graph.Sink) && n.Emission == operator.EmissionOne {
 			f.out, f.sink = f.in, true // A sink's output count is its input count.
 		}
 	}
