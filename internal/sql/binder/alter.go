@@ -70,7 +70,7 @@ func renameColumn(t *syntax.CreateTable, column *syntax.Expr, to string) {
 		*key = slices.Clone(*key)
 		for j, name := range *key {
 			if name.Path[0] == names[i] {
-				(*key)[j] = &syntax.Expr{Pos: name.Pos, Path: []string{to}}
+				(*key)[j] = &syntax.Expr{Pos: name.Pos, Path: []string{to}, Text: name.Text, Number: name.Number}
 			}
 		}
 	}

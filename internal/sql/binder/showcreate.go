@@ -1,6 +1,7 @@
 package binder
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/flink-go/flink-go/internal/sql/syntax"
@@ -43,9 +44,20 @@ func (o *object) definition(path []string, mask func(string) string) string {
 	text += quotedPath(path) + " (\n  " + strings.Join(elements, ",\n  ") + "\n)"
 	text += commentClause(t.Comment, mask)
 	if t.PartitionedBy != nil {
-		text += " PARTITIONED BY (" + names(t.PartitionedBy) + ")"
+		text += " PARTITIONED BY (" + strings.Join(mapped(t.PartitionedBy, partitionDefinition), ", ") + ")"
 	}
 	return text + withClause(t.Options, mask)
+}
+
+func partitionDefinition(e *syntax.Expr) string {
+	switch column := quotedName(e.Path[0]); {
+	case e.Text == "":
+		return column
+	case e.Number == 0:
+		return e.Text + "(" + column + ")"
+	default:
+		return fmt.Sprintf("%s(%d, %s)", e.Text, e.Number, column)
+	}
 }
 
 func withClause(all []syntax.Option, mask func(string) string) string {

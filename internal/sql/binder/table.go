@@ -174,7 +174,12 @@ func (b *Binder) connectorTable(t *syntax.CreateTable, hints []syntax.Option, re
 		}
 		return column.Path[0]
 	}
-	table.PrimaryKey, table.PartitionKeys = mapped(t.PrimaryKey, stored), mapped(t.PartitionedBy, stored)
+	table.PrimaryKey, table.Partitions = mapped(t.PrimaryKey, stored), connect.PartitionsOf(t)
+	for _, e := range t.PartitionedBy {
+		if name := stored(e); e.Text == "" {
+			table.PartitionKeys = append(table.PartitionKeys, name)
+		}
+	}
 	for _, name := range table.PrimaryKey {
 		// A source does not check its key, so only writing relies on this.
 		table.Columns[slices.Index(names, name)].Type.NotNull = !reading

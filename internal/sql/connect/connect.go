@@ -18,7 +18,8 @@ type Table struct {
 	Name          string
 	Columns       []Column
 	PrimaryKey    []string
-	PartitionKeys []string
+	PartitionKeys []string // the columns of Partitions that have no transform
+	Partitions    []Partition
 	// StaticPartition has the values of the PARTITION clause of an INSERT.
 	StaticPartition map[string]vector.Value
 	Omitted         []string // the columns that the column list of an INSERT leaves out, which are NULL in its rows
@@ -73,6 +74,9 @@ func (t *Table) QualifiedName() string {
 	}
 	if t.Database == "" {
 		return quoted(t.Name)
+	}
+	if catalog, database, ok := SplitDatabase(t.Database); ok {
+		return quoted(catalog) + "." + quoted(database) + "." + quoted(t.Name)
 	}
 	return quoted(t.Database) + "." + quoted(t.Name)
 }

@@ -47,6 +47,8 @@ type Traits struct {
 	OmitsUnchanged bool
 	// Partitions says that the table can have some, and that the source skips those outside Table.Bounds.
 	Partitions bool
+	// Transforms says that a partition may be a transform of a column, and that no row or state depends on partitions.
+	Transforms bool
 	// UsesBounds says that the source gains from Table.Bounds on any column.
 	UsesBounds bool
 	// Columnar says that the source knows Column.Path, Table.UsedFields and Table.Summary.

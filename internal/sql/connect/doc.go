@@ -15,6 +15,7 @@
 //
 //	datagentable   the connectors datagen and faker
 //	filetable      the connector filesystem
+//	icebergtable   the connector iceberg, and the catalog of that type
 //	kafkatable     the connectors kafka and upsert-kafka
 //	mysqltable     the connector mysql-cdc, and jdbc for MySQL and MariaDB
 //	nettytable     the connector netty

@@ -35,7 +35,7 @@ func (t *Table) clauses(writing bool) (all []sqlstate.Option) {
 	if len(t.PrimaryKey) > 0 && writing {
 		add(sqlstate.PrimaryKeyOption, "("+strings.Join(t.PrimaryKey, ", ")+")", sqlstate.Defining)
 	}
-	if len(t.PartitionKeys) > 0 {
+	if len(t.PartitionKeys) > 0 && !t.Traits().Transforms {
 		add("PARTITIONED BY", "("+strings.Join(t.PartitionKeys, ", ")+")", sqlstate.Defining)
 	}
 	if writing && slices.ContainsFunc(t.Columns, t.UsesZone) {

@@ -55,6 +55,9 @@ func open(table *Table) (Connector, *tableOptions, error) {
 	if err := t.checkVariants(); err != nil {
 		return nil, nil, err
 	}
+	if len(t.Partitions) > len(t.PartitionKeys) && !t.Traits().Transforms {
+		return nil, nil, option.Errorf("", "the connector %s has no transforms in PARTITIONED BY: name a column", name)
+	}
 	read := factories[name].open
 	if custom, ok := t.Customs[name]; ok {
 		read = custom.open

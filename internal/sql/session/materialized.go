@@ -242,7 +242,8 @@ func (p *planner) maintain(at syntax.Pos, m *syntax.CreateMaterializedTable) err
 	}
 	traits, topic := connect.TraitsOf(map[string]string{"connector": option("connector", nettytable.Name)}), ""
 	if t.PartitionedBy != nil && !traits.Partitions {
-		return syntax.Errorf(t.PartitionedBy[0].Pos, "only the connector filesystem has partitions: name it in WITH")
+		return syntax.Errorf(t.PartitionedBy[0].Pos, "only the connectors filesystem and iceberg have partitions: name "+
+			"one in WITH")
 	}
 	p.maintained = p.tableRules(t.Name[0], traits.IsTopic)
 	if traits.IsTopic {

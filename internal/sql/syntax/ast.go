@@ -197,7 +197,7 @@ type CreateTable struct {
 	PrimaryKey             []*Expr
 	Watermark              *Watermark
 	Comment                string
-	PartitionedBy          []*Expr
+	PartitionedBy          []*Expr // names; Text is a transform such as day or bucket, and Number its width
 	Options                []Option
 	Like                   *Expr
 	LikeOptions            map[string]string // INCLUDING, EXCLUDING or OVERWRITING, by feature
@@ -243,7 +243,7 @@ type CreateDatabase struct {
 	IfNotExists bool
 }
 
-// Drop is DROP TABLE, VIEW, DATABASE, MODEL or FUNCTION.
+// Drop is DROP TABLE, VIEW, DATABASE, CATALOG, MODEL or FUNCTION.
 type Drop struct {
 	Object                       string
 	Name                         []string

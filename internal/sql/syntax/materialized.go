@@ -90,7 +90,7 @@ func (p *parser) createMaterialized(orAlter bool) *CreateMaterializedTable {
 		p.failMissing("DISTRIBUTED BY", "no connector has buckets, so leave it out")
 	}
 	if p.accept("PARTITIONED", "BY") {
-		t.PartitionedBy = parenthesized(p, p.nameExpr)
+		t.PartitionedBy = parenthesized(p, p.partition)
 	}
 	if p.accept("WITH") {
 		t.Options = parenthesized(p, p.option)

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	oneCatalog   = "there are only default_catalog, for the session, and cluster, which stores its tables"
+	showCatalogs = "use SHOW CATALOGS"
 	noPlans      = "run the script itself; flink-go check says whether an edited one keeps its state"
 	noRowChanges = "write the rows that remain with INSERT OVERWRITE, or change them in the database"
 	noProcedures = "no catalog has procedures"
@@ -15,10 +15,10 @@ const (
 
 // missingStatements are the statements of Flink that this engine lacks, by their first words, with what to do instead.
 var missingStatements = map[string]string{
-	"CREATE CATALOG": oneCatalog, "ALTER CATALOG": oneCatalog, "DROP CATALOG": oneCatalog,
-	"DESCRIBE CATALOG": oneCatalog, "SHOW CREATE CATALOG": oneCatalog,
+	"DESCRIBE CATALOG": showCatalogs, "SHOW CREATE CATALOG": showCatalogs,
 
-	"ALTER MODEL": "drop the model, and create it again",
+	"ALTER CATALOG": "drop the catalog, which keeps its tables, and create it again",
+	"ALTER MODEL":   "drop the model, and create it again",
 
 	"COMPILE PLAN": noPlans, "COMPILE AND EXECUTE PLAN": noPlans, "EXECUTE PLAN": noPlans,
 	"UPDATE": noRowChanges, "DELETE": noRowChanges, "TRUNCATE TABLE": noRowChanges,

@@ -88,6 +88,9 @@ func (p *parser) drop() any {
 	if p.accept("MATERIALIZED", "TABLE") {
 		return &DropMaterializedTable{IfExists: p.accept("IF", "EXISTS"), Name: p.materializedName()}
 	}
+	if p.accept("CATALOG") {
+		return &Drop{Object: "CATALOG", IfExists: p.accept("IF", "EXISTS"), Name: []string{p.name()}}
+	}
 	d := &Drop{Temporary: p.accept("TEMPORARY"), Object: "FUNCTION"}
 	if !p.acceptFunction() {
 		d.Object = p.expectOne("TABLE", "VIEW", "DATABASE", "MODEL", "FUNCTION")
@@ -243,6 +246,9 @@ func (p *parser) create() any {
 	if orAlter || p.at("MATERIALIZED") {
 		return p.createMaterialized(orAlter)
 	}
+	if p.accept("CATALOG") {
+		return p.createCatalog()
+	}
 	replace := p.accept("OR", "REPLACE")
 	if replace && p.at("TABLE") {
 		return p.replaceTable()
@@ -309,7 +315,7 @@ func (p *parser) createTable(t *CreateTable) *CreateTable {
 	}
 	if p.accept("PARTITIONED") {
 		p.expect("BY")
-		t.PartitionedBy = parenthesized(p, p.nameExpr)
+		t.PartitionedBy = parenthesized(p, p.partition)
 	}
 	if p.accept("WITH") && !p.accept("(", ")") {
 		t.Options = parenthesized(p, p.option)

@@ -4,6 +4,7 @@ package builtin
 import (
 	_ "github.com/flink-go/flink-go/internal/sql/connect/datagentable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/filetable"
+	_ "github.com/flink-go/flink-go/internal/sql/connect/icebergtable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/kafkatable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/nettytable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/pgtable"
