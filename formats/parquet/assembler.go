@@ -3,7 +3,6 @@ package parquet
 import (
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,16 +15,16 @@ import (
 // assembler builds the values of one Go type from the columns below a node of the file's schema.
 type assembler struct {
 	path     string
-	cursors  []*cursor
+	cursors  []*parquetfile.Cursor
 	nullable bool // the node is optional
 	defined  int  // the definition level of a value that is not null
 
-	decode    decodeFunc      // of a leaf
-	repeated  *parquet.Column // of a slice or map
-	children  []*assembler    // the fields of a struct, the element of a slice, or the key and value of a map
-	index     []int           // in its struct
-	partition *hive.Column    // of a field that the file's path gives
-	constant  []parquet.Value // what the cursor of an omitted column has for each row
+	decode    parquetfile.Decoder // of a leaf
+	repeated  *parquet.Column     // of a slice or map
+	children  []*assembler        // the fields of a struct, the element of a slice, or the key and value of a map
+	index     []int               // in its struct
+	partition *hive.Column        // of a field that the file's path gives
+	constant  []parquet.Value     // what the cursor of an omitted column has for each row
 }
 
 // matcher matches Go types with the columns of one file.
@@ -57,18 +56,18 @@ func (m *matcher) newAssembler(t reflect.Type, node *parquet.Column, asElement b
 	switch {
 	case node.Leaf() && !repeats && parquetfile.TypeOf(node).Logical == parquetfile.Null: // it fits every type
 		a.decode = func(parquet.Value, reflect.Value) error { return nil }
-		a.cursors = []*cursor{{Pages: parquetfile.NewPages(node, nil), ended: true}}
-	case isLeaf(t):
+		a.cursors = []*parquetfile.Cursor{parquetfile.NewCursor(node)}
+	case parquetfile.IsLeaf(t):
 		if node.Leaf() && !repeats {
-			a.decode = decoderOf(node.Type(), t)
-			a.cursors = []*cursor{{Pages: parquetfile.NewPages(node, nil), ended: true}}
+			a.decode = parquetfile.DecoderOf(node.Type(), t)
+			a.cursors = []*parquetfile.Cursor{parquetfile.NewCursor(node)}
 		}
-		if a.decode != nil && t == durationType {
+		if a.decode != nil && t == parquetfile.DurationType {
 			if m.durationUnits == nil {
 				return nil, fmt.Errorf("column %q has an unknown unit, as the file's Arrow schema does not match its "+
 					"columns: read it as an int64", a.path)
 			}
-			a.decode = inUnits(a.decode, m.durationUnits[node.Index()])
+			a.decode = parquetfile.InUnits(a.decode, m.durationUnits[node.Index()])
 		}
 	case t.Kind() == reflect.Slice && repeats:
 		a.repeated = node
@@ -83,17 +82,17 @@ func (m *matcher) newAssembler(t reflect.Type, node *parquet.Column, asElement b
 		child(t.Elem(), a.repeated.Columns()[1], false)
 	case t.Kind() == reflect.Struct && !repeats && !node.Leaf():
 		for _, f := range fieldsOf(t) {
-			if column := f.find(children); column != nil {
+			if column := find(f, children); column != nil {
 				child(f.Type, column, false).index = f.Index
-			} else if column := f.find(m.omitted.columns); column != nil && node == m.root {
+			} else if column := find(f, m.omitted.columns); column != nil && node == m.root {
 				c, err := m.omitted.newAssembler(f.Type, column)
 				if err != nil {
 					return nil, err
 				}
 				c.index, a.children = f.Index, append(a.children, c)
-			} else if value, ok := m.partition.Find(f.fitsPartition); ok && node == m.root {
+			} else if value, ok := m.partition.Find(fitsPartition(f)); ok && node == m.root {
 				a.children = append(a.children, &assembler{index: f.Index, partition: &value})
-			} else if f.Type.Kind() != reflect.Pointer && (!m.someFields || !isNullable(f.Type)) {
+			} else if f.Type.Kind() != reflect.Pointer && (!m.someFields || !parquetfile.IsNullable(f.Type)) {
 				return nil, fmt.Errorf("there is no column for field %s.%s among %q: correct its parquet tag, "+
 					"or make it a pointer", t, f.Name, names(children))
 			}
@@ -112,25 +111,18 @@ func names(columns []*parquet.Column) (all []string) {
 	return all
 }
 
-func (f field) resembles(column string) bool {
-	return strings.EqualFold(strings.ReplaceAll(column, "_", ""), f.column)
-}
-
 // fitsPartition ignores case even for a tagged field, as Hive writes the names of partition columns in lower case.
-func (f field) fitsPartition(column string) bool {
-	return strings.EqualFold(column, f.column) || !f.tagged && f.resembles(column)
+func fitsPartition(f parquetfile.Field) func(column string) bool {
+	return func(column string) bool {
+		return strings.EqualFold(column, f.Column) || !f.Tagged && f.Resembles(column)
+	}
 }
 
-func (f field) find(columns []*parquet.Column) *parquet.Column {
-	all := names(columns)
-	i := slices.Index(all, f.column)
-	if i < 0 && !f.tagged {
-		i = slices.IndexFunc(all, f.resembles)
+func find(f parquetfile.Field, columns []*parquet.Column) *parquet.Column {
+	if i := f.Find(names(columns)); i >= 0 {
+		return columns[i]
 	}
-	if i < 0 {
-		return nil
-	}
-	return columns[i]
+	return nil
 }
 
 // assemble consumes one value from the cursors and stores it in to, which is zero. It consumes all of the value even if
@@ -143,11 +135,11 @@ func (a *assembler) assemble(to reflect.Value, bad *error) {
 		return
 	}
 	if a.constant != nil {
-		a.cursors[0].ready = a.constant
+		a.cursors[0].Yield(a.constant)
 	}
-	if a.nullable && a.cursors[0].peek().DefinitionLevel() < a.defined {
+	if a.nullable && a.cursors[0].Peek().DefinitionLevel() < a.defined {
 		a.skip()
-		if !isNullable(to.Type()) && *bad == nil {
+		if !parquetfile.IsNullable(to.Type()) && *bad == nil {
 			*bad = fmt.Errorf("column %q is null: make its field a pointer", a.path)
 		}
 		return
@@ -158,7 +150,7 @@ func (a *assembler) assemble(to reflect.Value, bad *error) {
 	}
 	switch {
 	case a.decode != nil:
-		if err := a.decode(a.cursors[0].take(), to); err != nil && *bad == nil {
+		if err := a.decode(a.cursors[0].Take(), to); err != nil && *bad == nil {
 			*bad = fmt.Errorf("column %q: %w", a.path, err)
 		}
 	case a.repeated == nil:
@@ -177,11 +169,11 @@ func (a *assembler) assembleCollection(to reflect.Value, bad *error) {
 	} else {
 		to.Set(reflect.MakeSlice(t, 0, 0))
 	}
-	if lead.peek().DefinitionLevel() < a.repeated.MaxDefinitionLevel() {
+	if lead.Peek().DefinitionLevel() < a.repeated.MaxDefinitionLevel() {
 		a.skip()
 		return
 	}
-	for more := true; more; more = lead.peek().RepetitionLevel() == a.repeated.MaxRepetitionLevel() {
+	for more := true; more; more = lead.Peek().RepetitionLevel() == a.repeated.MaxRepetitionLevel() {
 		if t.Kind() == reflect.Map {
 			key, element := reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
 			a.children[0].assemble(key, bad)
@@ -198,6 +190,6 @@ func (a *assembler) assembleCollection(to reflect.Value, bad *error) {
 // skip consumes a null or an empty collection, which has one entry in each column.
 func (a *assembler) skip() {
 	for _, c := range a.cursors {
-		c.take()
+		c.Take()
 	}
 }

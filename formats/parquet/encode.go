@@ -13,6 +13,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/flink-go/flink-go/internal/format/parquetfile"
 	"github.com/flink-go/flink-go/internal/format/swar"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
@@ -26,17 +27,17 @@ func leafOf(t reflect.Type, option string) (parquet.Node, encodeFunc, error) {
 		return node, func(v reflect.Value) (parquet.Value, error) { return f(v), nil }, nil
 	}
 	switch kind := t.Kind(); {
-	case t == timeType:
+	case t == parquetfile.TimeType:
 		return timeLeaf(option)
-	case t == durationType && option == "time":
+	case t == parquetfile.DurationType && option == "time":
 		return total(parquet.TimeAdjusted(parquet.Microsecond, false), func(v reflect.Value) parquet.Value {
 			return parquet.Int64Value(time.Duration(v.Int()).Microseconds())
 		})
-	case strings.HasPrefix(option, "decimal") && (t == ratType || kind == reflect.String):
+	case strings.HasPrefix(option, "decimal") && (t == parquetfile.RatType || kind == reflect.String):
 		return decimalLeaf(option)
 	case option != "":
 		return nil, nil, fmt.Errorf("type %s has no option %q", t, option)
-	case t == ratType:
+	case t == parquetfile.RatType:
 		return nil, nil, errors.New("big.Rat needs the option decimal(PRECISION,SCALE)")
 	case kind == reflect.Bool:
 		return total(parquet.Leaf(parquet.BooleanType), func(v reflect.Value) parquet.Value {
@@ -62,7 +63,7 @@ func leafOf(t reflect.Type, option string) (parquet.Node, encodeFunc, error) {
 		return total(parquet.Leaf(parquet.ByteArrayType), func(v reflect.Value) parquet.Value {
 			return parquet.ByteArrayValue(v.Bytes())
 		})
-	case isBytes(t) && t.Len() > 0:
+	case parquetfile.IsBytes(t) && t.Len() > 0:
 		return total(parquet.Leaf(parquet.FixedLenByteArrayType(t.Len())), encodeArray)
 	}
 	return nil, nil, fmt.Errorf("type %s is not supported", t)
@@ -88,15 +89,13 @@ func encodeArray(v reflect.Value) parquet.Value {
 	return parquet.FixedLenByteArrayValue(array.Bytes())
 }
 
-const secondsPerDay = 24 * 60 * 60
-
 func timeLeaf(option string) (parquet.Node, encodeFunc, error) {
 	if option == "date" {
 		return parquet.Date(), func(v reflect.Value) (parquet.Value, error) {
 			t, _ := reflect.TypeAssert[time.Time](v)
 			_, offset := t.Zone()
 			local := t.Unix() + int64(offset)
-			days := local/secondsPerDay + local%secondsPerDay>>63 // rounded down
+			days := local/parquetfile.SecondsPerDay + local%parquetfile.SecondsPerDay>>63 // rounded down
 			if days != int64(int32(days)) {
 				return parquet.Value{}, fmt.Errorf("%s is out of range for a date", t)
 			}
@@ -134,7 +133,7 @@ func decimalLeaf(option string) (parquet.Node, encodeFunc, error) {
 		return nil, nil, fmt.Errorf("%q must be decimal(PRECISION,SCALE) with SCALE <= PRECISION <= %d", option,
 			maxPrecision)
 	}
-	limit, factor := pow10(precision), new(big.Rat).SetInt(pow10(scale))
+	limit, factor := parquetfile.Pow10(precision), new(big.Rat).SetInt(parquetfile.Pow10(scale))
 	size := limit.BitLen()/8 + 1
 	wrap := new(big.Int).Lsh(big.NewInt(1), uint(8*size)) // turns a negative number into its two's complement
 	node := parquet.Decimal(scale, precision, parquet.FixedLenByteArrayType(size))
@@ -158,5 +157,3 @@ func decimalLeaf(option string) (parquet.Node, encodeFunc, error) {
 		return parquet.FixedLenByteArrayValue(new(big.Int).Mod(scaled.Num(), wrap).FillBytes(make([]byte, size))), nil
 	}, nil
 }
-
-func pow10(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }

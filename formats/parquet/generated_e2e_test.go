@@ -21,6 +21,7 @@ import (
 
 	"github.com/flink-go/flink-go/connectors/file"
 	"github.com/flink-go/flink-go/formats/internal/pytest"
+	"github.com/flink-go/flink-go/internal/format/parquetfile"
 )
 
 // generated is a random type with its tag option and a source of its values.
@@ -64,7 +65,7 @@ func generateLeaf(r *rand.Rand) generated {
 		times("", 6e10, time.Microsecond), times("millis", 6e10, time.Millisecond), times("date", 6e10, 24*time.Hour),
 		leafGenerator(fmt.Sprintf("decimal(%d,%d)", precision, scale), func() string {
 			n := new(big.Int).Mul(big.NewInt(int64(bits())), new(big.Int).SetUint64(bits()))
-			return new(big.Rat).SetFrac(n.Rem(n, pow10(precision)), pow10(scale)).FloatString(scale)
+			return new(big.Rat).SetFrac(n.Rem(n, parquetfile.Pow10(precision)), parquetfile.Pow10(scale)).FloatString(scale)
 		}),
 	}
 	return leaves[r.IntN(len(leaves))]
@@ -104,7 +105,7 @@ func generate(r *rand.Rand, depth int) generated {
 		}}
 	}
 	switch {
-	case kind == 1 && !isNullable(inner.typ):
+	case kind == 1 && !parquetfile.IsNullable(inner.typ):
 		return orNull(reflect.PointerTo(inner.typ), func(v reflect.Value) { v.Set(element().Addr()) })
 	case kind == 2:
 		return orNull(reflect.MapOf(reflect.TypeFor[string](), inner.typ), func(v reflect.Value) {
@@ -125,13 +126,13 @@ func generate(r *rand.Rand, depth int) generated {
 // neutral is a value in the form in which testdata/generated.py compares it.
 func neutral(v reflect.Value) any {
 	switch t := v.Type(); {
-	case isNullable(t) && v.IsNil():
+	case parquetfile.IsNullable(t) && v.IsNil():
 		return nil
 	case t.Kind() == reflect.Pointer:
 		return neutral(v.Elem())
-	case t == timeType:
+	case t == parquetfile.TimeType:
 		return v.Interface().(time.Time).UnixMicro()
-	case isBytes(t):
+	case parquetfile.IsBytes(t):
 		data := make([]byte, v.Len())
 		reflect.Copy(reflect.ValueOf(data), v)
 		return hex.EncodeToString(data)

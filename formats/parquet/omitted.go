@@ -20,7 +20,7 @@ const omittedKey = "flink-go.partition-columns"
 func encodeOmitted(record reflect.Value, omitted []omission) (string, error) {
 	fields := make([]reflect.StructField, len(omitted))
 	for i, o := range omitted {
-		tag := reflect.StructTag(fmt.Sprintf("parquet:%q", o.column+","+o.option))
+		tag := reflect.StructTag(fmt.Sprintf("parquet:%q", o.Column+","+o.Option))
 		fields[i] = reflect.StructField{Name: fmt.Sprint("F", i), Type: o.Type, Tag: tag}
 	}
 	row := reflect.New(reflect.StructOf(fields)).Elem()
@@ -79,12 +79,12 @@ func (o omittedColumns) newAssembler(t reflect.Type, column *parquet.Column) (*a
 		return nil, err
 	}
 	c := a.cursors[0]
-	if err := c.open(o.file, &groups[0]); err != nil {
+	if err := c.Begin(o.file, &groups[0]); err != nil {
 		return nil, err
 	}
-	a.constant = []parquet.Value{c.take().Clone()}
-	if c.err != nil {
-		return nil, c.Failure(c.err)
+	a.constant = []parquet.Value{c.Take().Clone()}
+	if c.Err != nil {
+		return nil, c.Failure(c.Err)
 	}
 	return a, nil
 }

@@ -16,10 +16,7 @@ package parquet
 
 import (
 	"io"
-	"math/big"
 	"reflect"
-	"strings"
-	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/file"
@@ -61,52 +58,4 @@ type typedWriter[T any] struct{ *writer }
 
 func (w typedWriter[T]) Write(v *T) error { return w.write(reflect.ValueOf(v).Elem()) }
 
-var (
-	timeType     = reflect.TypeFor[time.Time]()
-	durationType = reflect.TypeFor[time.Duration]()
-	ratType      = reflect.TypeFor[big.Rat]()
-)
-
-// field is a struct field that belongs to a column.
-type field struct {
-	reflect.StructField
-	column, option string
-	tagged         bool
-}
-
-// fieldsOf lists the fields of a struct, with those of embedded structs.
-func fieldsOf(t reflect.Type) (fields []field) {
-	for f := range t.Fields() {
-		name, option, _ := strings.Cut(f.Tag.Get("parquet"), ",")
-		switch verbatim, isVerbatim := f.Tag.Lookup(parquetfile.NameTag); {
-		case isVerbatim:
-			fields = append(fields, field{f, verbatim, option, true})
-		case name == "-":
-		case f.Anonymous && name == "" && f.Type.Kind() == reflect.Struct && !isLeaf(f.Type):
-			for _, inner := range fieldsOf(f.Type) {
-				inner.Index = append([]int{f.Index[0]}, inner.Index...)
-				fields = append(fields, inner)
-			}
-		case f.IsExported() && name == "":
-			fields = append(fields, field{f, f.Name, option, false})
-		case f.IsExported():
-			fields = append(fields, field{f, name, option, true})
-		}
-	}
-	return fields
-}
-
-func isBytes(t reflect.Type) bool {
-	return (t.Kind() == reflect.Slice || t.Kind() == reflect.Array) && t.Elem().Kind() == reflect.Uint8
-}
-
-// isLeaf tells whether one column holds a value of this type.
-func isLeaf(t reflect.Type) bool {
-	kind := t.Kind()
-	return t == timeType || t == ratType || isBytes(t) ||
-		kind != reflect.Struct && kind != reflect.Slice && kind != reflect.Map
-}
-
-func isNullable(t reflect.Type) bool {
-	return t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map
-}
+func fieldsOf(t reflect.Type) []parquetfile.Field { return parquetfile.FieldsOf(t, "parquet") }

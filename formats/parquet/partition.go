@@ -7,6 +7,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/flink-go/flink-go/internal/format/hive"
+	"github.com/flink-go/flink-go/internal/format/parquetfile"
 	"github.com/flink-go/flink-go/internal/format/timetext"
 )
 
@@ -16,7 +17,7 @@ var isoTimes timetext.Parser
 // omission is a column that a file leaves to the name of its directory, as Hive and Spark do. pyarrow refuses a
 // data set that has a column in both places.
 type omission struct {
-	field
+	parquetfile.Field
 	encode encodeFunc
 	value  parquet.Value // that readers get from the directory's name
 }
@@ -29,30 +30,31 @@ func omissionsFor(record reflect.Value, partition hive.Partition) (omitted []omi
 	}
 	fields := fieldsOf(record.Type())
 	for _, f := range fields {
-		column, ok := partition.Find(func(name string) bool { return name == f.column })
+		column, ok := partition.Find(func(name string) bool { return name == f.Column })
 		if !ok {
 			continue
 		}
 		if o, ok := newOmission(f, column); ok && o.holds(record) && len(omitted) < len(fields)-1 {
 			omitted = append(omitted, o)
 		} else {
-			shadowed = f.column
+			shadowed = f.Column
 		}
 	}
 	return omitted, shadowed
 }
 
-func newOmission(f field, column hive.Column) (o omission, ok bool) {
+func newOmission(f parquetfile.Field, column hive.Column) (o omission, ok bool) {
 	t, read := f.Type, reflect.New(f.Type).Elem()
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	// The text of a decimal would lack its scale.
-	if !isLeaf(t) || isBytes(t) || strings.HasPrefix(f.option, "decimal") || column.Store(read, &isoTimes) != nil {
+	if !parquetfile.IsLeaf(t) || parquetfile.IsBytes(t) || strings.HasPrefix(f.Option, "decimal") ||
+		column.Store(read, &isoTimes) != nil {
 		return o, false
 	}
-	_, o.encode, _ = leafOf(t, f.option) // schemaOf has checked it
-	o.field = f
+	_, o.encode, _ = leafOf(t, f.Option) // schemaOf has checked it
+	o.Field = f
 	var err error
 	o.value, err = o.valueOf(read)
 	return o, err == nil

@@ -1,7 +1,6 @@
 package parquet
 
 import (
-	"errors"
 	"io"
 	"reflect"
 	"slices"
@@ -17,10 +16,10 @@ import (
 type reader struct {
 	file    *parquetfile.File
 	root    *assembler
-	cursors []*cursor         // in the order of the file
-	groups  []format.RowGroup // that are not open yet
-	left    int64             // rows of the open group
-	skip    int64             // rows before the first one to return
+	cursors []*parquetfile.Cursor // in the order of the file
+	groups  []format.RowGroup     // that are not open yet
+	left    int64                 // rows of the open group
+	skip    int64                 // rows before the first one to return
 }
 
 func openReader(record reflect.Type, f io.ReaderAt, size, row int64) (*reader, error) {
@@ -45,7 +44,7 @@ func openMatching(m matcher, record reflect.Type, f io.ReaderAt, size, row int64
 		return nil, err
 	}
 	r.root.nullable = false // some writers declare the root optional
-	r.cursors = slices.SortedFunc(slices.Values(r.root.cursors), func(a, b *cursor) int {
+	r.cursors = slices.SortedFunc(slices.Values(r.root.cursors), func(a, b *parquetfile.Cursor) int {
 		return a.Column.Index() - b.Column.Index()
 	})
 	var columns []*parquet.Column
@@ -77,8 +76,8 @@ func (r *reader) read(record reflect.Value) (err error) {
 		record.SetZero()
 		r.root.assemble(record, &bad)
 		for _, c := range r.cursors {
-			if c.err != nil {
-				return c.Failure(c.err)
+			if c.Err != nil {
+				return c.Failure(c.Err)
 			}
 		}
 		switch {
@@ -94,9 +93,8 @@ func (r *reader) read(record reflect.Value) (err error) {
 
 func (r *reader) nextGroup() error {
 	for _, c := range r.cursors {
-		c.peek()
-		if len(c.ready) > 0 {
-			return c.Failure(errors.New("it has more rows than its row group"))
+		if err := c.End(); err != nil {
+			return err
 		}
 	}
 	if len(r.groups) == 0 {
@@ -107,7 +105,7 @@ func (r *reader) nextGroup() error {
 		return nil
 	}
 	for _, c := range r.cursors {
-		if err := c.open(r.file, group); err != nil {
+		if err := c.Begin(r.file, group); err != nil {
 			return err
 		}
 	}
@@ -116,88 +114,3 @@ func (r *reader) nextGroup() error {
 
 // Close implements file.BulkReader.
 func (*reader) Close() error { return nil }
-
-// cursor reads the values of one column. At the end and after an error it yields nulls that start a row.
-type cursor struct {
-	*parquetfile.Pages
-	taken  int // entries of the page that were made ready
-	used   int // values among them
-	buffer [128]parquet.Value
-	ready  []parquet.Value
-	ended  bool
-	err    error
-}
-
-func (c *cursor) open(f *parquetfile.File, group *format.RowGroup) error {
-	if err := c.Open(f, group); err != nil {
-		return c.Failure(err)
-	}
-	c.taken, c.ended = 0, false
-	return nil
-}
-
-// peek returns the next value. Its bytes are valid until the value after it is requested.
-func (c *cursor) peek() parquet.Value {
-	for len(c.ready) == 0 {
-		if c.ended {
-			return parquet.Value{}
-		}
-		if err := c.fill(); err != nil {
-			c.ended = true
-			if err != io.EOF { //nolint:errorlint // a wrapped one is a truncated page
-				c.err = err
-			}
-		}
-	}
-	return c.ready[0]
-}
-
-// fill merges the next values of the page with their levels and with the nulls between them.
-func (c *cursor) fill() (err error) {
-	if c.taken == c.Entries {
-		if _, err := c.Next(0); err != nil {
-			c.taken, c.Entries = 0, 0
-			return err
-		}
-		c.taken, c.used = 0, 0
-	}
-	batch, highest := c.buffer[:min(len(c.buffer), c.Entries-c.taken)], c.Column.MaxDefinitionLevel()
-	var indexes []int32
-	if c.Indexed {
-		if indexes, err = c.Indexes(c.Present(c.taken, c.taken+len(batch))); err != nil {
-			return err
-		}
-	}
-	for i := range batch {
-		value, repetition, definition := parquet.Value{}, 0, highest
-		if len(c.Definitions) > 0 {
-			definition = int(c.Definitions[c.taken+i])
-		}
-		if len(c.Repetitions) > 0 {
-			repetition = int(c.Repetitions[c.taken+i])
-		}
-		switch {
-		case definition < highest:
-		case !c.Indexed:
-			value = c.Values.Value(c.Type.Physical, c.used)
-			c.used++
-		case indexes[0] < 0 || int(indexes[0]) >= c.DictionarySize:
-			return errors.New("a page refers to a value that its dictionary lacks")
-		default:
-			value, indexes = c.Dictionary.Value(c.Type.Physical, int(indexes[0])), indexes[1:]
-		}
-		batch[i] = value.Level(repetition, definition, 0)
-	}
-	c.ready, c.taken = batch, c.taken+len(batch)
-	return nil
-}
-
-func (c *cursor) take() parquet.Value {
-	v := c.peek()
-	if len(c.ready) > 0 {
-		c.ready = c.ready[1:]
-	} else if c.err == nil {
-		c.err = errors.New("it has fewer rows than its row group")
-	}
-	return v
-}

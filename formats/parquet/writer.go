@@ -34,7 +34,7 @@ type schemaBuilder struct {
 }
 
 func schemaOf(record reflect.Type, omitted ...omission) (*parquet.Schema, *shredder, error) {
-	if record.Kind() != reflect.Struct || isLeaf(record) {
+	if record.Kind() != reflect.Struct || parquetfile.IsLeaf(record) {
 		return nil, nil, fmt.Errorf("records must be structs, not %s", record)
 	}
 	node, s, err := (&schemaBuilder{omitted: omitted}).build(record, record.Name(), "", 0)
@@ -52,8 +52,8 @@ func (b *schemaBuilder) build(
 	}
 	b.open = append(b.open, t)
 	defer func() { b.open = b.open[:len(b.open)-1] }()
-	s = &shredder{path: path, first: b.columns, nullable: isNullable(t), repetition: repetition + 1}
-	if t.Kind() == reflect.Pointer && !isNullable(t.Elem()) {
+	s = &shredder{path: path, first: b.columns, nullable: parquetfile.IsNullable(t), repetition: repetition + 1}
+	if t.Kind() == reflect.Pointer && !parquetfile.IsNullable(t.Elem()) {
 		t = t.Elem()
 	}
 	child := func(t reflect.Type, path, option string, repetition int) parquet.Node {
@@ -66,32 +66,32 @@ func (b *schemaBuilder) build(
 		return node
 	}
 	switch {
-	case isLeaf(t):
+	case parquetfile.IsLeaf(t):
 		b.columns++
 		if node, s.encode, err = leafOf(t, option); err != nil {
 			err = fmt.Errorf("field %s: %w", path, err)
 		}
 	case t.Kind() == reflect.Slice:
 		node = parquet.List(child(t.Elem(), path, option, s.repetition))
-	case t.Kind() == reflect.Map && !isNullable(t.Key()):
+	case t.Kind() == reflect.Map && !parquetfile.IsNullable(t.Key()):
 		node = parquet.Map(child(t.Key(), path, "", s.repetition), child(t.Elem(), path, option, s.repetition))
 	case t.Kind() == reflect.Map || len(fieldsOf(t)) == 0:
 		err = fmt.Errorf("field %s: type %s is not supported", path, t)
 	default:
 		group := orderedGroup{Group: parquet.Group{}}
 		for _, f := range fieldsOf(t) {
-			omits := func(o omission) bool { return o.column == f.column }
+			omits := func(o omission) bool { return o.Column == f.Column }
 			if len(b.open) == 1 && slices.ContainsFunc(b.omitted, omits) {
 				continue
 			}
-			if group.Group[f.column] != nil {
-				return nil, nil, fmt.Errorf("%s has two fields for column %q", t, f.column)
+			if group.Group[f.Column] != nil {
+				return nil, nil, fmt.Errorf("%s has two fields for column %q", t, f.Column)
 			}
-			group.Group[f.column] = child(f.Type, path+"."+f.Name, f.option, repetition)
+			group.Group[f.Column] = child(f.Type, path+"."+f.Name, f.Option, repetition)
 			if err != nil {
 				break
 			}
-			s.children[len(s.children)-1].index, group.order = f.Index, append(group.order, f.column)
+			s.children[len(s.children)-1].index, group.order = f.Index, append(group.order, f.Column)
 		}
 		node = group
 	}

@@ -1,4 +1,4 @@
-package parquet
+package parquetfile
 
 import (
 	"fmt"
@@ -13,13 +13,17 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-type decodeFunc func(parquet.Value, reflect.Value) error
+// Decoder stores a value that is not null in a Go variable.
+type Decoder func(parquet.Value, reflect.Value) error
+
+// SecondsPerDay converts dates, which are stored as days.
+const SecondsPerDay = 24 * 60 * 60
 
 // maxScale bounds the numbers that a damaged footer can ask for.
 const maxScale = 1000
 
-// decoderOf returns the conversion from a column type to a Go type, nil if there is none.
-func decoderOf(column parquet.Type, t reflect.Type) decodeFunc {
+// DecoderOf returns the conversion from a column type to a Go type, nil if there is none.
+func DecoderOf(column parquet.Type, t reflect.Type) Decoder {
 	var logical format.LogicalTypeValue
 	if l := column.LogicalType(); l != nil {
 		logical = l.Value
@@ -27,7 +31,7 @@ func decoderOf(column parquet.Type, t reflect.Type) decodeFunc {
 	kind, zero, unsigned := column.Kind(), reflect.Zero(t), false
 	switch l := logical.(type) {
 	case *format.DateType:
-		return timeDecoder(t, func(v parquet.Value) time.Time { return time.Unix(signed(v)*secondsPerDay, 0) })
+		return timeDecoder(t, func(v parquet.Value) time.Time { return time.Unix(signed(v)*SecondsPerDay, 0) })
 	case *format.TimestampType:
 		tick := int64(l.Unit.Value.Duration())
 		perSecond := int64(time.Second) / tick
@@ -35,7 +39,7 @@ func decoderOf(column parquet.Type, t reflect.Type) decodeFunc {
 			return time.Unix(v.Int64()/perSecond, v.Int64()%perSecond*tick)
 		})
 	case *format.TimeType:
-		return when(t == durationType, func(v parquet.Value, to reflect.Value) {
+		return when(t == DurationType, func(v parquet.Value, to reflect.Value) {
 			to.SetInt(signed(v) * int64(l.Unit.Value.Duration()))
 		})
 	case *format.DecimalType:
@@ -65,7 +69,7 @@ func decoderOf(column parquet.Type, t reflect.Type) decodeFunc {
 			return func(v parquet.Value, to reflect.Value) error { return decodeInteger(v, unsigned, to) }
 		}
 	case parquet.Int96:
-		return timeDecoder(t, int96Time)
+		return timeDecoder(t, Int96Time)
 	case parquet.Float:
 		return when(zero.CanFloat(), func(v parquet.Value, to reflect.Value) { to.SetFloat(float64(v.Float())) })
 	case parquet.Double:
@@ -76,8 +80,8 @@ func decoderOf(column parquet.Type, t reflect.Type) decodeFunc {
 	return nil
 }
 
-// inUnits makes of the conversion of a count one of a time.Duration.
-func inUnits(count decodeFunc, unit time.Duration) decodeFunc {
+// InUnits makes of the conversion of a count one of a time.Duration.
+func InUnits(count Decoder, unit time.Duration) Decoder {
 	return func(v parquet.Value, to reflect.Value) error {
 		err := count(v, to)
 		n := to.Int()
@@ -90,21 +94,21 @@ func inUnits(count decodeFunc, unit time.Duration) decodeFunc {
 }
 
 // when returns a conversion that cannot fail if the types fit.
-func when(fits bool, set func(parquet.Value, reflect.Value)) decodeFunc {
+func when(fits bool, set func(parquet.Value, reflect.Value)) Decoder {
 	if !fits {
 		return nil
 	}
 	return func(v parquet.Value, to reflect.Value) error { set(v, to); return nil }
 }
 
-func bytesDecoder(column parquet.Type, t reflect.Type) decodeFunc {
+func bytesDecoder(column parquet.Type, t reflect.Type) Decoder {
 	switch t.Kind() {
 	case reflect.String:
 		return when(true, func(v parquet.Value, to reflect.Value) { to.SetString(string(v.ByteArray())) })
 	case reflect.Slice:
 		return when(true, func(v parquet.Value, to reflect.Value) { to.SetBytes(append([]byte{}, v.ByteArray()...)) })
 	}
-	if !isBytes(t) || column.Kind() == parquet.FixedLenByteArray && column.Length() != t.Len() {
+	if !IsBytes(t) || column.Kind() == parquet.FixedLenByteArray && column.Length() != t.Len() {
 		return nil
 	}
 	return func(v parquet.Value, to reflect.Value) error {
@@ -144,17 +148,17 @@ func decodeInteger(v parquet.Value, unsigned bool, to reflect.Value) error {
 	return nil
 }
 
-func timeDecoder(t reflect.Type, convert func(parquet.Value) time.Time) decodeFunc {
-	return when(t == timeType, func(v parquet.Value, to reflect.Value) {
+func timeDecoder(t reflect.Type, convert func(parquet.Value) time.Time) Decoder {
+	return when(t == TimeType, func(v parquet.Value, to reflect.Value) {
 		*to.Addr().Interface().(*time.Time) = convert(v).UTC()
 	})
 }
 
-// int96Time reads the timestamps of Spark and Hive: the nanoseconds of a day, and the Julian day.
-func int96Time(v parquet.Value) time.Time {
+// Int96Time reads the timestamps of Spark and Hive: the nanoseconds of a day, and the Julian day.
+func Int96Time(v parquet.Value) time.Time {
 	const unixEpochDay = 2440588
 	n := v.Int96()
-	return time.Unix((int64(int32(n[2]))-unixEpochDay)*secondsPerDay, int64(n[1])<<32|int64(n[0]))
+	return time.Unix((int64(int32(n[2]))-unixEpochDay)*SecondsPerDay, int64(n[1])<<32|int64(n[0]))
 }
 
 // shortUnscaled reads a decimal that is stored in up to 64 bits.
@@ -184,9 +188,9 @@ func decimalText(unscaled int64, scale int) string {
 	return string(text)
 }
 
-func decimalDecoder(t reflect.Type, scale int) decodeFunc {
-	factor := pow10(scale)
-	fits := t == ratType || t.Kind() == reflect.String || t.Kind() == reflect.Float64
+func decimalDecoder(t reflect.Type, scale int) Decoder {
+	factor := Pow10(scale)
+	fits := t == RatType || t.Kind() == reflect.String || t.Kind() == reflect.Float64
 	return when(fits, func(v parquet.Value, to reflect.Value) {
 		n, short := shortUnscaled(v)
 		if short && t.Kind() == reflect.String {
@@ -211,3 +215,6 @@ func decimalDecoder(t reflect.Type, scale int) decodeFunc {
 		}
 	})
 }
+
+// Pow10 returns the factor of a decimal's scale.
+func Pow10(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }
