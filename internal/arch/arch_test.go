@@ -85,7 +85,7 @@ func TestSoleImporters(t *testing.T) {
 		},
 		"github.com/twmb/avro": {"formats/avro", "internal/sql/connect/avro"}, // as a test oracle
 		"github.com/parquet-go": {
-			"formats/parquet", "internal/format/parquetfile", "internal/testkit/parquettest",
+			"formats/parquet", "internal/format/parquetfile", "internal/testkit/parquettest", "internal/client/iceberg",
 		},
 		"github.com/go-zookeeper/zk": {"connectors/netty/zookeeper", "internal/deploy/mesos"},
 	}

@@ -11,6 +11,7 @@
 // It also has the clients of other systems that Go programs and SQL share. They belong to the layer of the API, and
 // the package of the same name in connectors exports what programs need.
 //
+//	iceberg         reads and changes the tables of Apache Iceberg
 //	kafka           reads and writes the topics of Apache Kafka
 //	mysql           reads and writes the tables of MySQL and MariaDB
 //	postgres        reads, captures and writes the tables of PostgreSQL

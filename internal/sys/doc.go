@@ -1,5 +1,6 @@
 // Package sys maps small packages that know nothing of streams. They import nothing else of the project.
 //
+//	accesskeys  carries the keys for an object store in a context
 //	clip        shortens text for messages, and suggests spellings
 //	fileaccess  keeps SQL from the files and variables of its cluster
 //	fsync       makes files durable

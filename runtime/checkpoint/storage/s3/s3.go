@@ -20,9 +20,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
 	awss3 "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/flink-go/flink-go/internal/sys/accesskeys"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage/bucket"
 	"gocloud.dev/blob"
@@ -114,6 +116,9 @@ func open(ctx context.Context, u *url.URL) (*blob.Bucket, error) {
 		}
 		options := client.Options()
 		options.DisableLogOutputChecksumValidationSkipped = true // otherwise each range read logs to stderr
+		if options.Credentials != nil { // nil: anonymous
+			options.Credentials = requestCredentials{options.Credentials}
+		}
 		return s3blob.OpenBucket(ctx, awss3.New(options, retries), u.Host, encryption(query))
 	}
 	b, err := openWith()
@@ -127,6 +132,18 @@ func open(ctx context.Context, u *url.URL) (*blob.Bucket, error) {
 	}
 	query.Set("region", "us-east-1") // what S3-compatible servers expect by default
 	return openWith()
+}
+
+// requestCredentials prefers the keys in a request's context to those of the process.
+type requestCredentials struct{ process aws.CredentialsProvider }
+
+func (c requestCredentials) Retrieve(ctx context.Context) (aws.Credentials, error) {
+	source := accesskeys.Of(ctx)
+	if source == nil {
+		return c.process.Retrieve(ctx)
+	}
+	keys, err := source(ctx)
+	return aws.Credentials{AccessKeyID: keys.ID, SecretAccessKey: keys.Secret, SessionToken: keys.Token}, err
 }
 
 // checkEndpoint rejects malformed endpoints, and link-local addresses, where cloud metadata services serve credentials.

@@ -1,0 +1,155 @@
+package iceberg
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	ice "github.com/apache/iceberg-go"
+)
+
+// ErrFilesLeft means that snapshots have expired, but some of their files could not be deleted.
+var ErrFilesLeft = errors.New("files of expired snapshots are left")
+
+// Retention says which snapshots may expire.
+type Retention struct {
+	// These apply unless the table or the branch sets its own. Zero stands for Iceberg's default, five days and one.
+	MaxAge       time.Duration
+	MinSnapshots int
+	May          func(*Snapshot) bool // nil: any
+}
+
+// Expire removes the snapshots that need not be retained, and deletes the files that only they reach.
+// Branches and tags stay. With ErrFilesLeft it also returns the next version.
+func (t *Table) Expire(ctx context.Context, now time.Time, r Retention) (*Table, error) {
+	expired := t.expiring(now, r)
+	if len(expired) == 0 {
+		return t, nil
+	}
+	var ids []int64
+	for _, s := range expired {
+		ids = append(ids, s.ID)
+	}
+	var requirements []object // a rollback may make an old snapshot current again
+	for _, name := range slices.Sorted(maps.Keys(t.Refs)) {
+		requirements = append(requirements, t.requireRef(name))
+	}
+	next, err := t.update(ctx, requirements, []object{{"action": "remove-snapshots", "snapshot-ids": ids}})
+	if err != nil {
+		return nil, err
+	}
+	expired = slices.DeleteFunc(expired, func(s *Snapshot) bool { return next.Snapshot(s.ID) != nil })
+	if err := next.deleteUnreached(ctx, expired); err != nil {
+		return next, fmt.Errorf("expire snapshots of Iceberg table %s: %w: %w", t.Name, ErrFilesLeft, err)
+	}
+	return next, nil
+}
+
+// expiring applies the retention policy.
+func (m *Metadata) expiring(now time.Time, r Retention) []*Snapshot {
+	if strings.EqualFold(m.Properties["gc.enabled"], "false") { // its files may belong to other tables too
+		return nil
+	}
+	maxAge := m.IntProperty("history.expire.max-snapshot-age-ms", cmp.Or(r.MaxAge, 5*day).Milliseconds())
+	minCount := max(m.IntProperty("history.expire.min-snapshots-to-keep", int64(r.MinSnapshots)), 1)
+	kept, inBranch := map[int64]bool{}, map[int64]bool{}
+	for _, ref := range m.Refs {
+		if kept[ref.Snapshot] = true; ref.Type == "tag" {
+			continue
+		}
+		count := int64(0)
+		for s := range m.Ancestors(m.snapshots[ref.Snapshot]) {
+			count, inBranch[s.ID] = count+1, true
+			if count <= cmp.Or(ref.MinSnapshots, minCount) || now.UnixMilli()-s.Timestamp <= cmp.Or(ref.MaxSnapshotAge, maxAge) {
+				kept[s.ID] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(m.Snapshots), func(s *Snapshot) bool {
+		return kept[s.ID] || !inBranch[s.ID] && now.UnixMilli()-s.Timestamp <= maxAge || r.May != nil && !r.May(s)
+	})
+}
+
+// borders returns the snapshots that between them reach every file of the expired ones that is still needed. Any other
+// snapshot has such a file only from its parent, so the work does not grow with the length of the history.
+func (m *Metadata) borders(expired []*Snapshot) []*Snapshot {
+	named := map[int64]bool{}
+	for _, s := range expired {
+		named[s.Parent] = true
+	}
+	for _, ref := range m.Refs {
+		named[ref.Snapshot] = true
+	}
+	return slices.DeleteFunc(slices.Clone(m.Snapshots), func(s *Snapshot) bool {
+		cherryPicked := s.Summary["source-snapshot-id"] != ""
+		return !named[s.ID] && m.snapshots[s.Parent] != nil && !cherryPicked
+	})
+}
+
+// deleteUnreached deletes the files of expired snapshots that this version does not reach.
+func (t *Table) deleteUnreached(ctx context.Context, expired []*Snapshot) error {
+	dead, err := t.manifestsOfAll(ctx, expired)
+	if err != nil {
+		return err
+	}
+	needed, err := t.manifestsOfAll(ctx, t.borders(expired))
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(dead, func(path string, _ ice.ManifestFile) bool { return needed[path] != nil })
+	files := map[string]bool{}
+	if err := t.eachLivePath(ctx, dead, func(path string) { files[path] = true }); err != nil {
+		return err
+	}
+	if len(files) > 0 {
+		if err := t.eachLivePath(ctx, needed, func(path string) { delete(files, path) }); err != nil {
+			return err
+		}
+	}
+	paths := slices.AppendSeq(slices.Collect(maps.Keys(files)), maps.Keys(dead))
+	for _, s := range expired {
+		paths = append(paths, s.ManifestList)
+	}
+	return inParallel(ctx, len(paths), func(ctx context.Context, i int) error { return t.DeleteFile(ctx, paths[i]) })
+}
+
+func (t *Table) manifestsOfAll(ctx context.Context, snapshots []*Snapshot) (map[string]ice.ManifestFile, error) {
+	byPath := map[string]ice.ManifestFile{}
+	for some := range slices.Chunk(snapshots, parallelRequests) {
+		lists := make([][]ice.ManifestFile, len(some))
+		err := inParallel(ctx, len(some), func(ctx context.Context, i int) (err error) {
+			lists[i], err = t.manifestsOf(ctx, some[i])
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range slices.Concat(lists...) {
+			byPath[m.FilePath()] = m
+		}
+	}
+	return byPath, nil
+}
+
+// eachLivePath holds only a few manifests at a time that are not cached already.
+func (t *Table) eachLivePath(ctx context.Context, manifests map[string]ice.ManifestFile, visit func(string)) error {
+	for some := range slices.Chunk(slices.Collect(maps.Values(manifests)), parallelRequests) {
+		all, err := t.readEntries(ctx, some, false)
+		if err != nil {
+			return err
+		}
+		for _, entries := range all {
+			for i := range entries {
+				if entries[i].live() {
+					visit(entries[i].Path)
+				}
+			}
+		}
+	}
+	return nil
+}
