@@ -16,18 +16,16 @@ import (
 // ErrFilesLeft means that snapshots have expired, but some of their files could not be deleted.
 var ErrFilesLeft = errors.New("files of expired snapshots are left")
 
-// Retention says which snapshots may expire.
+// Retention applies unless the table or the branch sets its own. Zero stands for Iceberg's default, five days and one.
 type Retention struct {
-	// These apply unless the table or the branch sets its own. Zero stands for Iceberg's default, five days and one.
 	MaxAge       time.Duration
 	MinSnapshots int
-	May          func(*Snapshot) bool // nil: any
 }
 
-// Expire removes the snapshots that need not be retained, and deletes the files that only they reach.
-// Branches and tags stay. With ErrFilesLeft it also returns the next version.
-func (t *Table) Expire(ctx context.Context, now time.Time, r Retention) (*Table, error) {
-	expired := t.expiring(now, r)
+// Expire removes the snapshots that need not be retained and that may accepts, and deletes the files that only they
+// reach. Branches and tags stay. With ErrFilesLeft it also returns the next version.
+func (t *Table) Expire(ctx context.Context, now time.Time, r Retention, may func(*Snapshot) bool) (*Table, error) {
+	expired := t.expiring(now, r, may)
 	if len(expired) == 0 {
 		return t, nil
 	}
@@ -51,7 +49,7 @@ func (t *Table) Expire(ctx context.Context, now time.Time, r Retention) (*Table,
 }
 
 // expiring applies the retention policy.
-func (m *Metadata) expiring(now time.Time, r Retention) []*Snapshot {
+func (m *Metadata) expiring(now time.Time, r Retention, may func(*Snapshot) bool) []*Snapshot {
 	if strings.EqualFold(m.Properties["gc.enabled"], "false") { // its files may belong to other tables too
 		return nil
 	}
@@ -71,7 +69,7 @@ func (m *Metadata) expiring(now time.Time, r Retention) []*Snapshot {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(m.Snapshots), func(s *Snapshot) bool {
-		return kept[s.ID] || !inBranch[s.ID] && now.UnixMilli()-s.Timestamp <= maxAge || r.May != nil && !r.May(s)
+		return kept[s.ID] || !inBranch[s.ID] && now.UnixMilli()-s.Timestamp <= maxAge || may != nil && !may(s)
 	})
 }
 

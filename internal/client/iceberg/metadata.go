@@ -30,6 +30,7 @@ type Metadata struct {
 	LastSequence  int64             `json:"last-sequence-number"`
 	LastColumnID  int               `json:"last-column-id"`
 	NextRowID     int64             `json:"next-row-id"`
+	Schemas       []*ice.Schema     `json:"-"` // all that the table has had, oldest first
 	// Log has the snapshots that the main branch has had, oldest first.
 	Log []struct {
 		Snapshot  int64 `json:"snapshot-id"`
@@ -120,6 +121,7 @@ func parseMetadata(text []byte) (Metadata, error) {
 	for _, spec := range stored.Specs {
 		m.specs[spec.ID()] = spec
 	}
+	m.Schemas = slices.SortedFunc(maps.Values(m.schemas), func(a, b *ice.Schema) int { return a.ID - b.ID })
 	m.spec = m.specs[stored.SpecID]
 	return m, m.link(stored.Current)
 }
@@ -182,11 +184,6 @@ func (m *Metadata) Schema() *ice.Schema { return m.schema }
 // SchemaByID returns a schema, or nil.
 func (m *Metadata) SchemaByID(id int) *ice.Schema { return m.schemas[id] }
 
-// Schemas returns all schemas that the table has had, the latest first.
-func (m *Metadata) Schemas() []*ice.Schema {
-	return slices.SortedFunc(maps.Values(m.schemas), func(a, b *ice.Schema) int { return b.ID - a.ID })
-}
-
 // Spec returns the partition spec for new files.
 func (m *Metadata) Spec() *ice.PartitionSpec { return m.spec }
 
@@ -243,7 +240,7 @@ func (m *Metadata) field(id int) (latest ice.NestedField, in *ice.Schema) {
 	if f, ok := m.schema.FindFieldByID(id); ok {
 		return f, m.schema
 	}
-	for _, schema := range m.Schemas() {
+	for _, schema := range slices.Backward(m.Schemas) {
 		if f, ok := schema.FindFieldByID(id); ok {
 			return f, schema
 		}
