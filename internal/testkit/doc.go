@@ -6,6 +6,7 @@
 //	pipelinemodel  exhaustive search of the Job Pipeline protocol
 //	parquettest    Parquet files in random layouts
 //	stagedjob      a batch job that shows whether TaskManagers follow its stages
+//	icebergtest    an Iceberg catalog, and three other engines that read its tables
 //	fakemesos      a Mesos master with agents
 //	mysqltest      real MySQL and MariaDB servers
 //	prereq         skips a test whose server is missing, and fails it in CI

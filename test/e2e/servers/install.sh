@@ -20,11 +20,13 @@ need openssl openssl
 
 install() { for server; do "$HERE/$server.sh" install; done; }
 
+install pyformats # both queues use its Python
+
 # Downloads mostly wait, so there are two queues. All users of Maven share one, and all of micromamba the other.
-install hdfs yarn zookeeper kafka registry flink flink-kafka flinksql pgclients &
+install hdfs yarn zookeeper kafka registry flink flink-kafka flinksql pgclients iceberg &
 java=$!
 trap wait EXIT
-install postgres pyformats pytrees pylearn llama duckdb prometheus schemathesis kubernetes
+install postgres pytrees pylearn llama duckdb prometheus schemathesis kubernetes
 POSTGRES_VERSION=18 install postgres
 install mysql
 MYSQL_VERSION=mariadb install mysql
