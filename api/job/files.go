@@ -1,12 +1,14 @@
 package job
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/flink-go/flink-go/internal/control/shipped"
@@ -63,6 +65,26 @@ func (s *fileSet) lookUp(name string, fetch func() ([]byte, error)) ([]byte, err
 		s.content[name] = content
 	}
 	return content, err
+}
+
+// once implements plan.Plan.Once. Unlike lookUp, it also keeps an empty result.
+func (s *fileSet) once(key string, work func() (string, error)) (string, error) {
+	const present = "="
+	name := fmt.Sprintf("once:%x", sha256.Sum256([]byte(key)))
+	content, err := s.lookUp(name, func() ([]byte, error) {
+		if content := s.content[name]; content != nil {
+			return content, nil
+		}
+		result, err := work()
+		if err != nil {
+			return nil, err
+		}
+		return []byte(present + result), nil
+	})
+	if err == nil && content == nil {
+		err = fmt.Errorf("the client has not asked for %s: build must do the same in each process", key)
+	}
+	return strings.TrimPrefix(string(content), present), err
 }
 
 func (s *fileSet) read(name string) ([]byte, error) {

@@ -59,7 +59,7 @@ func Execute(ctx context.Context, name string, build func(env *stream.Env), opti
 			(*plan.Plan)(env).ParallelismIsCores()
 		}
 		(*plan.Plan)(env).Resumes = r.name == "" && conf.ExecutionStateRecoveryResume.Get(r.conf)
-		(*plan.Plan)(env).StoredTable = storedTables
+		(*plan.Plan)(env).StoredTable, (*plan.Plan)(env).Once = storedTables, sideFiles.once
 		build(env)
 		return env.StreamGraph()
 	}

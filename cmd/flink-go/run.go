@@ -22,6 +22,7 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/jobbinary"
+	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/session"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/cluster"
@@ -29,8 +30,9 @@ import (
 
 // runFlags are the flags of run, and of info where they shape the graph.
 type runFlags struct {
-	refill      *refillReport // nil unless a script is to begin with one
-	script      *session.Job  // nil unless the program runs one
+	refill      *refillReport  // nil unless a script is to begin with one
+	script      *session.Job   // nil unless the program runs one
+	visits      []sqljob.Visit // what that script changes in external catalogs
 	detached    bool
 	tied        bool // -sae
 	parallelism string

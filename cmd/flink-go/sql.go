@@ -168,7 +168,8 @@ func (s *sqlClient) define(ctx context.Context) (err error) {
 	for _, warning := range conf.SQLWarnings(s.settings) {
 		s.warn(warning)
 	}
-	return nil
+	_, err = session.Visit(ctx, s.last.ExternalChanges()...)
+	return err
 }
 
 func (s *sqlClient) warn(text string) { _, _ = fmt.Fprintln(&tame{Writer: s.err}, "warning:", text) }

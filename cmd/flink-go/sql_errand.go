@@ -15,6 +15,9 @@ func errandJob(spec sqljob.Spec) *session.Job {
 		if e.Describe != nil {
 			return session.DescribeTable(ctx, e.Describe)
 		}
+		if e.Visits != nil {
+			return session.Visit(ctx, e.Visits...)
+		}
 		j, err := session.JobAt(spec.Script, spec.Settings, spec.Index)
 		if err != nil {
 			return nil, err

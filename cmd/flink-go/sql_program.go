@@ -15,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/internal/client/sqlcluster"
 	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/plannerversion"
+	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/session"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
@@ -87,6 +88,11 @@ func (a *app) withScript(
 	if plan.ChangesCatalog() {
 		return usage("%s changes the catalog of the cluster: do that with flink-go sql or sql apply.", script.Name)
 	}
+	for _, v := range plan.ExternalChanges() {
+		if v.Action == sqljob.DropTable || v.Action == sqljob.DropDatabase {
+			return usage("%s would %s while the job still runs: do that with flink-go sql.", script.Name, printable(v.String()))
+		}
+	}
 	jobs := plan.Jobs()
 	if len(jobs) != 1 {
 		return usage("%s has %d jobs, but must have one: an INSERT, or a statement set for several.",
@@ -107,7 +113,9 @@ func (a *app) withScript(
 	defer remove()
 	own := *a
 	own.defines = sqlDefines(jobs[0])
-	return use(&own, runFlags{script: jobs[0], env: f.env, allowNonRestored: f.allowNonRestored}, program)
+	return use(&own, runFlags{
+		script: jobs[0], visits: plan.ExternalChanges(), env: f.env, allowNonRestored: f.allowNonRestored,
+	}, program)
 }
 
 func (a *app) settingsOfJob(ctx context.Context, id core.JobID) (defines []string, err error) {

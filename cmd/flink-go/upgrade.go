@@ -19,6 +19,7 @@ import (
 	"github.com/flink-go/flink-go/graph/compat"
 	"github.com/flink-go/flink-go/internal/control/jobbinary"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
+	"github.com/flink-go/flink-go/internal/sql/session"
 )
 
 // switchFlags are the flags that upgrade and rollback share.
@@ -202,6 +203,9 @@ func (a *app) upgrade(ctx context.Context, id core.JobID, args []string, f runFl
 		if err := a.printEdit(ctx, client, next, how.script, replan); err != nil {
 			return err
 		}
+	}
+	if _, err := session.Visit(ctx, f.visits...); err != nil {
+		return err
 	}
 	a.say("Upgrading job %s.", id)
 	trigger, err := client.TriggerUpgrade(ctx, next, binary, how.UpgradeOptions)

@@ -12,12 +12,14 @@ import (
 
 // tableFormats keep a log of which data files count. Their directories also hold deleted and replaced rows, so reading
 // all files gives a wrong result, and added files would be ignored by other readers.
-var tableFormats = []struct{ name, dir, marker string }{
-	{"Delta Lake", "_delta_log", ""},
-	{"Apache Hudi", ".hoodie", ""},
-	{"Apache Iceberg", "metadata", ".metadata.json"},
-	{"Apache Paimon", "schema", "schema-0"},
+var tableFormats = []struct{ name, dir, marker, remedy string }{
+	{"Delta Lake", "_delta_log", "", export},
+	{"Apache Hudi", ".hoodie", "", export},
+	{"Apache Iceberg", "metadata", ".metadata.json", "use the connector iceberg with its catalog"},
+	{"Apache Paimon", "schema", "schema-0", export},
 }
+
+const export = "export it to plain files"
 
 // refuseTable returns an error if a directory is a table of such a format. has says which subdirectories may exist.
 func refuseTable(ctx context.Context, fs fileSystem, dir string, has func(name string) bool) error {
@@ -29,8 +31,8 @@ func refuseTable(ctx context.Context, fs fileSystem, dir string, has func(name s
 		entries, _ := fs.list(ctx, path.Join(dir, format.dir), "")
 		if slices.ContainsFunc(entries, func(e entry) bool { return strings.Contains(e.name, format.marker) }) ||
 			format.marker == "" && entries == nil && isDirectory(ctx, fs, path.Join(dir, format.dir)) {
-			return stream.Permanent(fmt.Errorf("%s is a table of %s, which is not supported: only its log says which "+
-				"files and rows count, so export it to plain files", shown(fs.location(dir)), format.name))
+			return stream.Permanent(fmt.Errorf("%s is a table of %s, which is not supported as files: only its log "+
+				"says which files and rows count, so %s", shown(fs.location(dir)), format.name, format.remedy))
 		}
 	}
 	return nil

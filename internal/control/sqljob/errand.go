@@ -11,6 +11,8 @@ type Errand struct {
 	Name string // of the job
 	// Describe has the options of a table whose ColumnsFact is the result.
 	Describe map[string]string `json:",omitempty"`
+	// Visits are made in order. The answer to the last one is the result.
+	Visits []Visit `json:",omitempty"`
 	// Release are resources of the materialized table that the job would otherwise maintain.
 	Release []string `json:",omitempty"`
 }

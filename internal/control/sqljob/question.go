@@ -60,12 +60,15 @@ type Answer struct {
 	Client   *ClientAnswer  `json:",omitempty"`
 	Command  *Command
 	Change   *catalog.Request `json:",omitempty"` // precedes Job
+	Visits   []Visit          `json:",omitempty"` // changes of external catalogs, which precede all else
 	Job      *Spec
 	// JobSettings are those of Job that are not for the planner.
 	JobSettings map[string]string
 
 	// Undescribed has the options of a table whose ColumnsFact an Errand must look up.
 	Undescribed map[string]string `json:",omitempty"`
+	// Unvisited is a question whose Fact an Errand must look up.
+	Unvisited *Visit `json:",omitempty"`
 
 	MissingTopic string `json:",omitempty"` // that the script names, and whose schema its Facts lack
 

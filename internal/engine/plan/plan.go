@@ -30,6 +30,8 @@ type Plan struct {
 	Resumes bool
 	// StoredTable, unless it is nil, returns what the SQL catalog of the cluster has under a name, or "".
 	StoredTable func(name string) (string, error)
+	// Once, unless it is nil, calls work only in the first process that builds the job, and ships the result.
+	Once func(key string, work func() (string, error)) (string, error)
 
 	name     string
 	settings map[string]string

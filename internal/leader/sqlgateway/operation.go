@@ -210,6 +210,11 @@ func (o *Operation) start(statement Statement) (rows []byte, err error) {
 	if a.Exceeded != "" {
 		o.warn([]string{"the query runs as a job, because " + a.Exceeded})
 	}
+	if len(a.Visits) > 0 {
+		if _, err := g.cfg.RunErrand(o.ctx, &sqljob.Spec{Errand: errandFor(a.Visits...)}); err != nil {
+			return nil, cmp.Or(o.ctx.Err(), error(&Mistake{err.Error()}))
+		}
+	}
 	if a.Change != nil {
 		warn := func(text string) { o.warn([]string{text}) }
 		err := sqlcluster.Change(o.ctx, g.cfg.Client, *a.Change, warn)
@@ -345,7 +350,8 @@ func (o *Operation) plan(statement Statement) (a *sqljob.Answer, err error) {
 }
 
 func onlyReads(a *sqljob.Answer) bool {
-	return a.Job == nil && a.Change == nil && (a.Command == nil || strings.HasPrefix(string(a.Command.Kind), "SHOW "))
+	return a.Job == nil && a.Change == nil && len(a.Visits) == 0 &&
+		(a.Command == nil || strings.HasPrefix(string(a.Command.Kind), "SHOW "))
 }
 
 // Mistake is an error in a statement.

@@ -1,6 +1,7 @@
 package binder
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/flink-go/flink-go/internal/sql/logical"
@@ -17,7 +18,7 @@ func (b *Binder) AlterTable(at syntax.Pos, a *syntax.AlterTable) (err error) {
 	if o.table == nil || o.stream != nil {
 		fail(at, "ALTER TABLE needs a table that CREATE TABLE has made")
 	}
-	t, change := *o.table, &a.Change
+	t, change := *cmp.Or(o.kept, o.table), &a.Change
 	b.spendOnMerge(at, &t, change)
 	t.Name, t.Columns = a.Name, slices.Clone(t.Columns)
 	t.Options = slices.DeleteFunc(slices.Clone(t.Options), func(old syntax.Option) bool {
@@ -40,6 +41,10 @@ func (b *Binder) AlterTable(at syntax.Pos, a *syntax.AlterTable) (err error) {
 	}
 	if len(t.Columns) == 0 {
 		fail(at, "a table needs at least one column")
+	}
+	if o.kept != nil {
+		b.alterExternal(at, a, o.kept, &t)
+		return nil
 	}
 	b.rows(&t, &logical.Source{Table: b.connectorTable(&t, nil, true)})
 	db := must(b.catalog.database(a.Name[:len(a.Name)-1], b.database))(at)

@@ -173,6 +173,9 @@ func (b *Binder) warnOfClock(n *logical.Node) {
 // CreateView runs CREATE VIEW.
 func (b *Binder) CreateView(v *syntax.CreateView) (err error) {
 	defer recovered(&err)
+	if !v.Temporary && b.catalog.externalAt(v.Name[:len(v.Name)-1]) != nil {
+		fail(v.Pos, "the catalog of view %s keeps only tables: write CREATE TEMPORARY VIEW", v.Name[len(v.Name)-1])
+	}
 	if v.Replace {
 		db := must(b.catalog.database(v.Name[:len(v.Name)-1], b.database))(v.Pos)
 		if old := db[objectKey{v.Name[len(v.Name)-1], v.Temporary}]; old != nil && old.view != nil {

@@ -25,6 +25,8 @@ const (
 type Catalog struct {
 	Connectors connect.Customs
 	Store      Store // nil if the cluster has no tables, or there is none
+	Visitor    Visitor
+	externals  map[string]*externalCatalog
 	current    string
 	databases  map[string]map[objectKey]*object
 	functions  map[string]declaredFunction // by their names in upper case
@@ -68,6 +70,9 @@ type object struct {
 
 	materialized bool    // the table is the topic of a materialized table
 	stored       *Stored // nil unless it is as the Store has it
+
+	kept         *syntax.CreateTable // nil unless an external catalog keeps the table; then table has a connector's options
+	firstColumns int                 // see connect.FirstColumns
 }
 
 func (o *object) kind() string {
@@ -89,24 +94,25 @@ func NewCatalog() *Catalog {
 	return &Catalog{
 		Connectors: connect.Customs{}, current: defaultDatabase, functions: map[string]declaredFunction{},
 		databases: map[string]map[objectKey]*object{defaultDatabase: {}, clusterDatabase: {}},
-		models:    map[modelKey]*catalogModel{},
+		models:    map[modelKey]*catalogModel{}, externals: map[string]*externalCatalog{},
 	}
 }
 
 // CurrentDatabase is the database of names that have none.
-func (c *Catalog) CurrentDatabase() string {
-	if c.current == clusterDatabase {
-		return defaultDatabase
-	}
-	return c.current
-}
+func (c *Catalog) CurrentDatabase() string { return pathOf(c.current)[1] }
 
 // CurrentCatalog is the catalog of names that have none.
-func (c *Catalog) CurrentCatalog() string {
-	if c.current == clusterDatabase {
-		return ClusterCatalog
+func (c *Catalog) CurrentCatalog() string { return pathOf(c.current)[0] }
+
+// pathOf returns the catalog and the name of the database with a key.
+func pathOf(key string) []string {
+	if key == clusterDatabase {
+		return []string{ClusterCatalog, defaultDatabase}
 	}
-	return CatalogName
+	if catalog, database, ok := connect.SplitDatabase(key); ok {
+		return []string{catalog, database}
+	}
+	return []string{CatalogName, key}
 }
 
 // Databases lists the databases of a catalog.
@@ -116,9 +122,12 @@ func (c *Catalog) Databases(catalog string) ([]string, error) {
 		return []string{defaultDatabase}, nil
 	case CatalogName:
 		names := slices.Sorted(maps.Keys(c.databases))
-		return slices.DeleteFunc(names, func(name string) bool { return name == clusterDatabase }), nil
+		return slices.DeleteFunc(names, func(name string) bool { return name == clusterDatabase || isExternal(name) }), nil
 	default:
-		return nil, unknown("catalog", catalog, []string{CatalogName, ClusterCatalog})
+		if d := c.external(connect.DatabaseIn(catalog, "")); d != nil {
+			return d.siblings()
+		}
+		return nil, unknown("catalog", catalog, c.catalogNames())
 	}
 }
 
@@ -156,8 +165,12 @@ func (c *Catalog) databaseKey(path []string, current string) (string, error) {
 		return clusterDatabase, nil
 	case inCluster:
 		return "", fmt.Errorf("the catalog %s has only the database %s, not %s", ClusterCatalog, defaultDatabase, name)
+	case len(path) == 2 && c.externals[path[0]] != nil:
+		return connect.DatabaseIn(path[0], name), nil
 	case len(path) == 2 && path[0] != CatalogName:
-		return "", unknown("catalog", path[0], []string{CatalogName, ClusterCatalog})
+		return "", unknown("catalog", path[0], c.catalogNames())
+	case len(path) == 1 && isExternal(current):
+		return connect.DatabaseIn(pathOf(current)[0], name), nil
 	default:
 		return name, nil
 	}
@@ -165,7 +178,13 @@ func (c *Catalog) databaseKey(path []string, current string) (string, error) {
 
 func (c *Catalog) database(path []string, current string) (map[objectKey]*object, error) {
 	key, err := c.databaseKey(path, current)
-	if err == nil && c.databases[key] == nil {
+	switch {
+	case err != nil || c.databases[key] != nil:
+	case c.external(key) != nil: // As in Flink, temporary objects need no real database.
+		c.databases[key] = map[objectKey]*object{}
+	case isExternal(key):
+		err = unknown("catalog", pathOf(key)[0], c.catalogNames())
+	default:
 		names, _ := c.Databases(CatalogName) // That catalog exists.
 		err = unknown("database", key, names)
 	}
@@ -177,7 +196,7 @@ func (c *Catalog) lookUp(path []string, database string) *object {
 	in, err := c.databaseKey(path[:len(path)-1], database)
 	db, name := c.databases[in], path[len(path)-1]
 	switch o := cmp.Or(db[objectKey{name, true}], db[objectKey{name, false}]); {
-	case err != nil || db == nil:
+	case err != nil || db == nil && c.external(in) == nil:
 		return nil
 	case database == storedDatabase:
 		return c.stored(name)
@@ -185,6 +204,9 @@ func (c *Catalog) lookUp(path []string, database string) *object {
 		return c.assumed.object
 	case o == nil && in == clusterDatabase:
 		return c.stored(name)
+	case o == nil && c.external(in) != nil:
+		o, _ = c.external(in).table(name) // The Visitor reports a failure.
+		return o
 	default:
 		return o
 	}
@@ -204,6 +226,13 @@ func (c *Catalog) find(path []string, database string, others ...string) (*objec
 	}
 	for key := range db {
 		others = append(others, key.name)
+	}
+	in, _ := c.databaseKey(path[:len(path)-1], database) // It was just found.
+	if d := c.external(in); d != nil {
+		names, err := d.tableNames()
+		if others = append(others, names...); err != nil {
+			return nil, err
+		}
 	}
 	if len(path) == 1 || c.InCluster(path) {
 		others = append(others, c.storedNames(false)...)
@@ -225,11 +254,12 @@ func (c *Catalog) Size() int {
 func (c *Catalog) holderOf(t *syntax.CreateTable) string {
 	for name, db := range c.databases {
 		o := db[objectKey{t.Name[len(t.Name)-1], t.Temporary}]
-		if o != nil && o.table == t && name != defaultDatabase && name != clusterDatabase {
+		isOwn := t.Temporary || !isExternal(name) // The other is a materialized table, which belongs to the cluster.
+		if o != nil && o.table == t && isOwn && name != defaultDatabase && name != clusterDatabase {
 			return name
 		}
 	}
-	return ""
+	return c.externalHolderOf(t)
 }
 
 func (c *Catalog) add(path []string, temporary, ifNotExists bool, o *object) (added bool, err error) {
@@ -258,6 +288,11 @@ func (c *Catalog) Objects(database []string, viewsOnly bool) ([]string, error) {
 	if key, _ := c.databaseKey(database, c.current); database == nil || key == clusterDatabase {
 		names = c.storedNames(viewsOnly)
 	}
+	if d := c.externalAt(database); d != nil && err == nil && !viewsOnly {
+		var kept []string
+		kept, err = d.tableNames()
+		names = append(names, kept...)
+	}
 	for key, o := range db {
 		if o.view != nil || !viewsOnly {
 			names = append(names, key.name)
@@ -270,12 +305,14 @@ func (c *Catalog) Objects(database []string, viewsOnly bool) ([]string, error) {
 // CreateDatabase runs CREATE DATABASE.
 func (c *Catalog) CreateDatabase(s *syntax.CreateDatabase) error {
 	name, err := c.databaseKey(s.Name, c.current)
-	if len(s.Name) == 1 && s.Name[0] == ClusterCatalog && c.current != clusterDatabase {
+	if len(s.Name) == 1 && s.Name[0] == ClusterCatalog && c.CurrentCatalog() == CatalogName {
 		name = ClusterCatalog // It then hides the short name of the catalog.
 	}
 	switch {
 	case err != nil:
 		return err
+	case c.external(name) != nil:
+		return c.external(name).create(s.IfNotExists)
 	case c.databases[name] == nil:
 		c.databases[name] = map[objectKey]*object{}
 	case !s.IfNotExists:
@@ -287,7 +324,9 @@ func (c *Catalog) CreateDatabase(s *syntax.CreateDatabase) error {
 // Use runs USE.
 func (c *Catalog) Use(s *syntax.Use) error {
 	path := s.Name
-	if s.Catalog {
+	if e := c.externals[path[0]]; s.Catalog && e != nil {
+		path = append(slices.Clone(path), e.DefaultDatabase())
+	} else if s.Catalog {
 		path = append(slices.Clone(path), defaultDatabase)
 	}
 	if _, err := c.database(path, c.current); err != nil {
@@ -297,8 +336,11 @@ func (c *Catalog) Use(s *syntax.Use) error {
 	return nil
 }
 
-// Drop runs DROP for a table, a view, a model or a database.
+// Drop runs DROP for a table, a view, a model, a database or a catalog.
 func (c *Catalog) Drop(s *syntax.Drop) error {
+	if s.Object == "CATALOG" {
+		return c.dropCatalog(s.Name[0], s.IfExists)
+	}
 	if s.Object == "DATABASE" {
 		return c.dropDatabase(s)
 	}
@@ -322,6 +364,8 @@ func (c *Catalog) Drop(s *syntax.Drop) error {
 		return nil
 	case s.Temporary:
 		return unless(s.IfExists, fmt.Errorf("%s is not temporary: use DROP %s", name, o.kind()))
+	case o.kept != nil:
+		return c.externalAt(s.Name[:len(s.Name)-1]).dropTable(name, s.IfExists)
 	default:
 		return fmt.Errorf("%s is temporary: use DROP TEMPORARY %s", name, o.kind())
 	}
@@ -329,7 +373,7 @@ func (c *Catalog) Drop(s *syntax.Drop) error {
 
 func (c *Catalog) dropDatabase(s *syntax.Drop) error {
 	name, _ := c.databaseKey(s.Name, c.current) // The switch has the same error.
-	if s.IfExists && c.databases[name] == nil {
+	if s.IfExists && c.databases[name] == nil && c.external(name) == nil {
 		return nil
 	}
 	switch db, err := c.database(s.Name, c.current); {
@@ -338,7 +382,9 @@ func (c *Catalog) dropDatabase(s *syntax.Drop) error {
 	case name == clusterDatabase:
 		return unless(s.IfExists, fmt.Errorf("the database of the catalog %s cannot be dropped", ClusterCatalog))
 	case name == c.current:
-		return fmt.Errorf("database %s is in use: USE another one first", name)
+		return fmt.Errorf("database %s is in use: USE another one first", c.CurrentDatabase())
+	case c.external(name) != nil:
+		return c.external(name).drop(s)
 	case (len(db) > 0 || c.hasModels(name)) && !s.Cascade:
 		return fmt.Errorf("database %s is not empty: add CASCADE", name)
 	default:

@@ -41,6 +41,7 @@ func (b *Binder) insert(s *syntax.Insert) Insert {
 		fail(at, "INSERT needs a table, not a view")
 	}
 	table := b.connectorTable(t, s.Target.Options, false)
+	b.withoutAdded(s, table)
 	if s.Overwrite && !b.settings.Batch {
 		fail(at, "INSERT OVERWRITE needs batch mode: SET 'execution.runtime-mode' = 'batch'")
 	}

@@ -30,9 +30,9 @@ func (c *Catalog) modelKey(path []string, database string, temporary bool) (mode
 	return modelKey{c.modelDatabase(path[:len(path)-1], database), objectKey{path[len(path)-1], temporary}}, err
 }
 
-// modelDatabase returns the database of the session that has some models. The cluster stores none.
+// modelDatabase returns the database of the session that has some models. No other catalog stores any.
 func (c *Catalog) modelDatabase(path []string, current string) string {
-	if key, _ := c.databaseKey(path, current); key != clusterDatabase {
+	if key, _ := c.databaseKey(path, current); key != clusterDatabase && !isExternal(key) {
 		return key
 	}
 	return defaultDatabase

@@ -89,7 +89,7 @@ func (c *Catalog) Pin(q *syntax.Query) *syntax.Query {
 func (c *Catalog) Clone() *Catalog {
 	clone := *c
 	clone.databases, clone.functions = maps.Clone(c.databases), maps.Clone(c.functions)
-	clone.models = maps.Clone(c.models)
+	clone.models, clone.externals = maps.Clone(c.models), maps.Clone(c.externals)
 	for name, db := range clone.databases {
 		clone.databases[name] = maps.Clone(db)
 	}

@@ -42,10 +42,7 @@ type visibleColumn struct {
 
 // hasQualifier reports whether a path is the column's table, perhaps after its database and catalog.
 func (c visibleColumn) hasQualifier(path []string) bool {
-	full := []string{CatalogName, c.database, c.table}
-	if c.database == clusterDatabase {
-		full[0], full[1] = ClusterCatalog, defaultDatabase
-	}
+	full := append(pathOf(c.database), c.table)
 	return len(path) <= len(full) && slices.Equal(path, full[len(full)-len(path):])
 }
 

@@ -14,6 +14,10 @@ func (b *Binder) ShowCreateTable(at syntax.Pos, path []string) (_ string, err er
 	if o.view != nil {
 		return o.definition(o.view.Name, syntax.MaskSecrets), nil
 	}
+	if o.kept != nil {
+		name := append(pathOf(b.catalog.holderOf(o.table)), o.kept.Name...)
+		return (&object{table: o.kept}).definition(name, syntax.MaskSecrets), nil
+	}
 	return o.definition(o.table.Name, syntax.MaskSecrets), nil
 }
 

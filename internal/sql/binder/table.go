@@ -41,6 +41,12 @@ func (b *Binder) CreateTable(written *syntax.CreateTable) (_ *syntax.Insert, err
 		fail(t.Pos, "a table needs at least one column")
 	}
 	b.rows(&t, &logical.Source{Table: b.connectorTable(&t, nil, true)})
+	if b.catalog.ChangesExternal(&t) && !b.settings.Materializes {
+		if !b.createExternal(b.catalog.externalAt(t.Name[:len(t.Name)-1]), &t) {
+			fill = nil
+		}
+		return fill, nil
+	}
 	if t.Replace { // as in Flink, the data of the old table stays
 		check(t.Pos, b.catalog.Drop(&syntax.Drop{Object: "TABLE", Name: t.Name, IfExists: true}))
 	}
@@ -104,7 +110,11 @@ func (b *Binder) withSelected(t *syntax.CreateTable, selected []syntax.Column) [
 }
 
 func (b *Binder) mergeLike(t *syntax.CreateTable) {
-	at, like := t.Like.Pos, b.find(t.Like.Pos, t.Like.Path).table
+	at, o := t.Like.Pos, b.find(t.Like.Pos, t.Like.Path)
+	like := o.table
+	if o.kept != nil && b.catalog.ChangesExternal(t) { // The new table gets its properties, and a place of its own.
+		like = o.kept
+	}
 	if like == nil {
 		fail(at, "LIKE needs a table, not a view")
 	}

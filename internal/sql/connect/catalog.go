@@ -33,6 +33,9 @@ type Catalog interface {
 	DropTable(ctx context.Context, database, name string) error
 }
 
+// FirstColumns is an option that Catalog.Table adds if the table has gained columns: the number of those before them.
+const FirstColumns = "$first-columns"
+
 // The errors of a Catalog wrap these.
 var (
 	ErrExists  = errors.New("it exists already")

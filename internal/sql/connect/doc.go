@@ -7,7 +7,6 @@
 //	javatls        the TLS options of Java's clients
 //	codec          rows as CSV, JSON, Debezium's JSON and raw bytes
 //	avro           rows as Avro
-//	parquetcolumn  columns of Parquet files
 //	topicrecord    rows as the records of a topic of Job Pipeline
 //	fake           the expressions of faker
 //
@@ -21,6 +20,7 @@
 //	nettytable     the connector netty
 //	pgtable        the connectors jdbc and postgres-cdc
 //	printtable     the connectors print and blackhole
+//	parquetcolumn  columns of Parquet files, for two of them
 //	builtin        links all those connectors
 //	connecttest    helpers for their tests
 package connect

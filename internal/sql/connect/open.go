@@ -55,7 +55,7 @@ func open(table *Table) (Connector, *tableOptions, error) {
 	if err := t.checkVariants(); err != nil {
 		return nil, nil, err
 	}
-	if len(t.Partitions) > len(t.PartitionKeys) && !t.Traits().Transforms {
+	if slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Transform != "" }) && !t.Traits().Transforms {
 		return nil, nil, option.Errorf("", "the connector %s has no transforms in PARTITIONED BY: name a column", name)
 	}
 	read := factories[name].open

@@ -46,9 +46,13 @@ func answer(q sqljob.Question) (a sqljob.Answer, j *Job, p *Plan) {
 		j, err = p.describeAction(&a, q.Run)
 	}
 	if err != nil {
-		a.Error, a.Undescribed = p.explained(err).Error(), p.undescribed
+		a.Error, a.Undescribed, a.Unvisited = p.explained(err).Error(), p.undescribed, p.unvisited
 		if mistake, ok := errors.AsType[*syntax.Error](err); ok && mistake.Pos < definitionsStart {
-			mark(mistake.Pos, "error", syntax.MaskSecrets(err.Error()))
+			severity := "error"
+			if p.unvisited != nil { // The statement may well be right.
+				severity = "warning"
+			}
+			mark(mistake.Pos, severity, syntax.MaskSecrets(err.Error()))
 			// A script that does not parse has defined nothing yet.
 			before, _ := statementAt(p.source.Text, int(mistake.Pos)+1)
 			script.Text = []byte(p.source.Text[:before])
@@ -96,6 +100,10 @@ func pick(script Script, at int, explain bool) Script {
 }
 
 func (p *Plan) describeAction(a *sqljob.Answer, runs bool) (*Job, error) {
+	a.Visits = p.visitor.planned
+	for len(p.actions) > 0 && p.actions[0].onlyVisits() {
+		p.actions = p.actions[1:]
+	}
 	switch {
 	case len(p.statements) == 0:
 		return nil, errors.New("there is no statement")

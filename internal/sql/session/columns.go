@@ -7,11 +7,10 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/internal/control/sqljob"
+	"github.com/flink-go/flink-go/internal/sql/binder"
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
 )
-
-func isColumnsFact(key string) bool { return strings.HasPrefix(key, sqljob.ColumnsPrefix) }
 
 // columns implements binder.Settings.Columns. They are a fact, so the database is asked only once.
 func (p *planner) columns(options map[string]string) (*syntax.CreateTable, error) {
@@ -31,11 +30,7 @@ func (p *planner) columns(options map[string]string) (*syntax.CreateTable, error
 		return nil, err
 	}
 	p.described++
-	parsed, err := syntax.Parse(&syntax.Source{Text: statement})
-	if err != nil {
-		return nil, errors.New(err.Error()) // Its position is in no script.
-	}
-	return parsed[0].Body.(*syntax.CreateTable), nil
+	return binder.ParseTable(statement)
 }
 
 // DescribeTable looks up a sqljob.ColumnsFact.

@@ -39,6 +39,9 @@ func (p *planner) statistics(t *connect.Table) (s logical.Statistics, known bool
 		p.facts[key] = fmt.Sprintf(`{"Rows":%d}`, rows)
 	}
 	text, err := p.fact(key, func() (string, error) {
+		if p.forGateway && t.Traits().Describes { // Only a worker has the secrets and the network for that.
+			return "", nil
+		}
 		ctx, cancel := p.readingFiles(statisticsTimeout)
 		defer cancel()
 		stats, ok := connect.Statistics(ctx, t)

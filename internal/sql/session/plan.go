@@ -76,6 +76,8 @@ func newPlan(script Script, settings map[string]string) *Plan {
 		definedFacts: map[string]string{},
 	}
 	p.lineOf, p.setAt = p.lineInScript, map[string]syntax.Pos{}
+	p.visitor = &visitor{lookUp: p.askCatalog}
+	p.catalog.Visitor = p.visitor
 	maps.Copy(p.settings, settings)
 	maps.Copy(p.facts, script.Facts)
 	if script.Catalog != nil {
@@ -173,7 +175,7 @@ func (p *Plan) replay() error {
 		return fmt.Errorf("the definitions of the session exceed %d MiB: begin another one", syntax.MaxScriptSize>>20)
 	}
 	maps.Copy(p.definedFacts, p.facts)
-	maps.DeleteFunc(p.definedFacts, func(key, _ string) bool { return isColumnsFact(key) })
+	maps.DeleteFunc(p.definedFacts, func(key, _ string) bool { return isFleeting(key) })
 	statements, err := syntax.Parse(p.definitions)
 	p.replays = true
 	defer func() { p.replays = false }()
@@ -182,7 +184,7 @@ func (p *Plan) replay() error {
 		case *syntax.Query, *syntax.Insert, *syntax.StatementSet, *syntax.Explain, *syntax.CreateMaterializedTable,
 			*syntax.AlterMaterializedTable, *syntax.DropMaterializedTable, *syntax.ShowCreateMaterializedTable:
 		default:
-			if p.catalog.Persists(s.Body) != nil { // The cluster has its effect, if it has run.
+			if p.catalog.Persists(s.Body) != nil || p.catalog.ChangesExternal(s.Body) { // It has its effect there.
 				continue
 			}
 			if err := p.record(s); err != nil {
@@ -196,10 +198,12 @@ func (p *Plan) replay() error {
 
 // record plans a statement, and keeps it for the next script of the session if it defines something.
 func (p *Plan) record(s syntax.Statement) error {
-	actions, known, found, changes := len(p.actions), maps.Clone(p.facts), p.store.found+p.described, p.changes
-	if err := p.store.failure(p.scriptStatement(s)); err != nil {
+	actions, known, found, changes := len(p.actions), maps.Clone(p.facts), p.copied(), p.changes
+	visits, external := len(p.visitor.planned), p.catalog.ChangesExternal(s.Body)
+	if err := p.visitor.failure(p.store.failure(p.scriptStatement(s))); err != nil {
 		return syntax.At(s.Pos, err)
 	}
+	p.planChanges(actions, visits)
 	const partsPerSetting, factsPerPart = 4, 8
 	// Each statement reads all settings and facts, and its answer is held until the script runs.
 	parts := len(p.settings)*partsPerSetting + len(p.facts)/factsPerPart
@@ -215,26 +219,36 @@ func (p *Plan) record(s syntax.Statement) error {
 	if err := p.budget.Spend(parts); err != nil {
 		return syntax.At(s.Pos, err)
 	}
-	if p.changes > changes {
+	if p.changes > changes || external {
 		return nil
 	}
-	definitions := tablesFilledBy(s)
+	definitions := slices.DeleteFunc(tablesFilledBy(s), func(part syntax.Statement) bool {
+		return p.catalog.ChangesExternal(part.Body)
+	})
 	if _, isSet := s.Body.(*syntax.StatementSet); !isSet && len(p.actions) == actions {
 		definitions = []syntax.Statement{s}
 	}
 	for _, s := range definitions {
 		text := p.textOf(s) + ";\n"
-		if t, ok := s.Body.(*syntax.CreateTable); ok && (p.exports || p.store.found+p.described > found) {
+		if t, ok := s.Body.(*syntax.CreateTable); ok && (p.exports || p.copied() > found) {
 			text = p.catalog.Repeat(t) // What it has copied may change.
 		}
 		p.defined = append(p.defined, text)
 		for key, value := range p.facts {
-			if _, old := known[key]; !old && key != startFact && !sqljob.IsStoredFact(key) && !isColumnsFact(key) {
+			if _, old := known[key]; !old && key != startFact && !sqljob.IsStoredFact(key) && !isFleeting(key) {
 				p.definedFacts[key] = value
 			}
 		}
 	}
 	return nil
+}
+
+// copied counts how often a statement has used a definition that may change outside the session.
+func (p *Plan) copied() int { return p.store.found + p.described + p.visitor.asked }
+
+// isFleeting reports whether each script looks up a fact again.
+func isFleeting(key string) bool {
+	return strings.HasPrefix(key, sqljob.ColumnsPrefix) || sqljob.IsExternalFact(key)
 }
 
 // scriptStatement also plans the statements that need their text, which a Go program lacks.
@@ -250,7 +264,7 @@ func (p *Plan) scriptStatement(s syntax.Statement) error {
 		return p.showCreateMaterialized(body.Name)
 	case *syntax.ResetSession:
 		p.catalog, p.defined, p.replayed = binder.NewCatalog(), nil, 0
-		p.catalog.Store = p.store
+		p.catalog.Store, p.catalog.Visitor = p.store, p.visitor
 		return p.set(&syntax.Set{Reset: true})
 	}
 	if names := p.catalog.Persists(s.Body); names != nil {
@@ -326,10 +340,12 @@ func (p *Plan) Vocabulary() sqljob.Vocabulary {
 	p.facts = maps.Clone(p.facts) // The jobs do not need what is looked up here.
 	v := sqljob.Vocabulary{Keywords: syntax.Keywords(), Functions: functionNames(), Tables: []sqljob.Table{}}
 	settings, _ := p.parseSettings()
+	p.offline = true
 	names, _ := p.catalog.Objects(nil, false) // the current database exists
 	p.warnAt, p.budget, p.liveTopics = func(syntax.Pos, string) {}, new(binder.Budget), nil
 	for _, name := range names {
 		t := sqljob.Table{Name: name, Columns: []sqljob.Column{}}
+		p.visitor.err = nil
 		columns, _ := p.binder(settings).Describe(0, []string{name}) // a view may have lost its table
 		for _, c := range columns {
 			t.Columns = append(t.Columns, sqljob.Column{Name: c.Name, Type: c.Type.String()})

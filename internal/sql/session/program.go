@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/internal/control/plannerversion"
 	"github.com/flink-go/flink-go/internal/control/shipped"
+	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/engine/plan"
 	"github.com/flink-go/flink-go/internal/sql/binder"
 	"github.com/flink-go/flink-go/internal/sql/connect"
@@ -41,6 +43,14 @@ func NewProgram(env *stream.Env) *Program {
 		p.store = &store{reference: lookUp, source: p.Source, parsed: map[string]*binder.Stored{}}
 		p.catalog.Store = p.store
 	}
+	p.visitor = &visitor{
+		lookUp: func(q sqljob.Visit) (string, error) { return p.visitOnce(q.Fact(), q) },
+		apply: func(n int, change sqljob.Visit) error {
+			_, err := p.visitOnce(fmt.Sprint(change.Fact(), " ", n), change)
+			return err
+		},
+	}
+	p.catalog.Visitor = p.visitor
 	p.warnAt = func(at syntax.Pos, text string) { p.plan().Warn(p.sourceAt(at).Name + ": " + text) }
 	for key, value := range p.plan().Settings() {
 		if conf.IsSQLKey(key) {
@@ -57,6 +67,15 @@ func NewProgram(env *stream.Env) *Program {
 }
 
 func (p *Program) plan() *plan.Plan { return (*plan.Plan)(p.env) }
+
+// visitOnce makes a visit only in the first process that builds the job. The others get its answer.
+func (p *Program) visitOnce(key string, v sqljob.Visit) (string, error) {
+	visit := func() (string, error) { return Visit(context.Background(), v) }
+	if once := p.plan().Once; once != nil {
+		return once(key, visit)
+	}
+	return visit()
+}
 
 // Catalog returns the tables and views.
 func (p *Program) Catalog() *binder.Catalog { return p.catalog }

@@ -210,11 +210,11 @@ func declaredBy(script Script) (names []string, _ error) {
 			if !s.Writes() {
 				continue
 			}
-		case *syntax.Set, *syntax.CreateModel:
+		case *syntax.Set, *syntax.CreateModel, *syntax.CreateCatalog:
 			continue
 		}
 		return nil, source.Explain(syntax.Errorf(s.Pos, "a project runs no job and changes nothing by hand: it has only "+
-			"SET, and CREATE of tables, views, models and materialized tables"))
+			"SET, and CREATE of catalogs, tables, views, models and materialized tables"))
 	}
 	return names, nil
 }
@@ -264,6 +264,10 @@ func (project Project) declare(stored, c *catalog.Catalog, own []string) (p *Pla
 			p.inProject, p.replaced = true, *stored
 			var warnings []string
 			err := p.planWarning(script, func(text string) { warnings = append(warnings, text) })
+			if changes := p.ExternalChanges(); err == nil && len(changes) > 0 {
+				err = fmt.Errorf("%s: a project does not change an external catalog: %s with flink-go sql", script.Name,
+					changes[len(changes)-1])
+			}
 			if mistakes = errors.Join(mistakes, err); err != nil {
 				failed[script.Name] = true
 				return false

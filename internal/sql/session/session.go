@@ -97,8 +97,9 @@ type ResultWriter interface {
 	Close() error
 }
 
-// action is what a statement does when it runs: a job, a result, both, or a command. A change comes first.
+// action is what a statement does when it runs: a job, a result, both, or a command. Changes come first.
 type action struct {
+	visits  []sqljob.Visit
 	job     *Job
 	result  *result
 	command *sqljob.Command
@@ -132,6 +133,11 @@ type planner struct {
 	described  int                        // how many tables have got their columns from a database
 	// undescribed has the options of a table whose columns the gateway must look up.
 	undescribed map[string]string
+
+	visitor   *visitor
+	outer     *visitor      // of the script for which this one plans a stored table, or nil
+	unvisited *sqljob.Visit // a question that the gateway must ask
+	offline   bool          // no external catalog is asked
 
 	client *pgdialect.Env // nil unless the query of a PostgreSQL client is being planned
 
@@ -170,7 +176,12 @@ func (p *Plan) Run(ctx context.Context, o Options) error {
 	return nil
 }
 
+func (a action) onlyVisits() bool { return a.visits != nil && a.job == nil }
+
 func (a action) run(ctx context.Context, o Options) (err error) {
+	if _, err := Visit(ctx, a.visits...); err != nil || a.onlyVisits() {
+		return err
+	}
 	if a.change != nil {
 		if err := o.Change(ctx, *a.change); err != nil || a.job == nil {
 			return err

@@ -27,7 +27,8 @@ import (
 
 // bind calls use with the binder of one statement. In automatic mode that is one for batch mode, unless the statement
 // turns out to read an unbounded table.
-func (p *planner) bind(use func(*binder.Binder, exec.Settings) error) error {
+func (p *planner) bind(use func(*binder.Binder, exec.Settings) error) (err error) {
+	defer func() { err = p.visitor.failure(err) }()
 	settings, err := p.parseSettings()
 	if err != nil {
 		return err
@@ -106,6 +107,8 @@ func (p *planner) statementWithoutJob(b *binder.Binder, s syntax.Statement) erro
 		return b.CreateView(body)
 	case *syntax.CreateDatabase:
 		return p.catalog.CreateDatabase(body)
+	case *syntax.CreateCatalog:
+		return b.CreateCatalog(body)
 	case *syntax.CreateFunction:
 		return b.CreateFunction(body)
 	case *syntax.CreateModel:
@@ -127,6 +130,11 @@ func (p *planner) statementWithoutJob(b *binder.Binder, s syntax.Statement) erro
 		}
 		return p.catalog.Drop(body)
 	case *syntax.Use:
+		if !p.replays {
+			if err := p.catalog.CheckUse(body); err != nil {
+				return err
+			}
+		}
 		return p.catalog.Use(body)
 	case *syntax.Set:
 		return p.set(body)
@@ -300,9 +308,10 @@ func (p *planner) show(s *syntax.Show) (err error) {
 	case "USER FUNCTIONS": // only a Go program has some, and it cannot run SHOW
 		_, err = p.catalog.Models(s.In)
 	case "CATALOGS":
-		if names = []string{binder.CatalogName}; p.onCluster {
-			names = []string{binder.ClusterCatalog, binder.CatalogName}
+		if names = append(p.catalog.Externals(), binder.CatalogName); p.onCluster {
+			names = append(names, binder.ClusterCatalog)
 		}
+		slices.Sort(names)
 	case "CURRENT CATALOG":
 		names = []string{p.catalog.CurrentCatalog()}
 	case "MODULES":
@@ -374,7 +383,7 @@ func (p *planner) explain(at syntax.Pos, e *syntax.Explain) (err error) {
 	}
 	s := e.Statement
 	if len(tablesFilledBy(s)) > 0 {
-		defer func(c *binder.Catalog) { p.catalog = c }(p.catalog)
+		defer func(c *binder.Catalog, v visitor) { p.catalog, *p.visitor = c, v }(p.catalog, *p.visitor)
 		if err := p.budget.Spend(p.catalog.Size()); err != nil {
 			return err
 		}

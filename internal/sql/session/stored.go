@@ -319,7 +319,7 @@ func (p *Plan) beside(script Script, settings map[string]string, c *catalog.Cata
 		return schema, err
 	}
 	other := newPlan(script, settings)
-	other.budget, other.liveTopics = p.budget, p.liveTopics
+	other.budget, other.liveTopics, other.outer = p.budget, p.liveTopics, p.visitor
 	return other
 }
 

@@ -183,7 +183,7 @@ func TestEditsOfMaterializedTables(t *testing.T) {
 		"ALTER MATERIALIZED TABLE totals REFRESH PARTITION (usr = 'a')", "!not supported",
 		"CREATE OR REPLACE VIEW paid AS SELECT * FROM orders WITH INCOMPLETE HISTORY", "alter paid|refill totals",
 		"ALTER MATERIALIZED TABLE totals RESUME WITH ('a' = 'b')", "!not supported",
-		"CREATE MATERIALIZED TABLE m PARTITIONED BY (usr)"+perUser, "!only the connector filesystem",
+		"CREATE MATERIALIZED TABLE m PARTITIONED BY (usr)"+perUser, "!only the connectors filesystem and iceberg",
 		"CREATE MATERIALIZED TABLE m WITH ('format' = 'json')"+perUser, "!format",
 		"CREATE MATERIALIZED TABLE m WITH ('connector' = 'NETTY', 'topic' = 'totals')"+perUser, "!publishes the topic",
 		"SET 's3.secret-key' = 'x'; CREATE MATERIALIZED TABLE m"+perUser, "!${env:NAME}",

@@ -275,14 +275,7 @@ func (r *parquetReader) wants(group *parquetfile.RowGroup, bounds []connect.Boun
 	}
 	for _, b := range bounds {
 		for _, c := range r.flat {
-			if r.columns[c.field.Column] != b.Column {
-				continue
-			}
-			s := r.file.Statistics(group, c.Column())
-			low, high := c.Limits(s)
-			allNull := s.Nulls == group.NumRows && !c.field.Type.NotNull
-			wantsNulls := b.KeepsNulls && (!s.NullsKnown || s.Nulls > 0)
-			if !wantsNulls && (allNull || b.Excludes(vector.ClassOf(c.field.Type), low, high)) {
+			if r.columns[c.field.Column] == b.Column && c.Excludes(group, &b) {
 				return false
 			}
 		}

@@ -4,10 +4,12 @@ package icebergtable
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	ice "github.com/apache/iceberg-go"
 
+	"github.com/flink-go/flink-go/internal/client/iceberg"
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/connect/option"
 	"github.com/flink-go/flink-go/internal/sql/types"
@@ -17,10 +19,14 @@ const connectorName = "iceberg"
 
 func init() { connect.Register(connectorName, newTable, traits) }
 
-func traits(map[string]string) connect.Traits {
-	return connect.Traits{
-		IgnoresZone: true, EndsEarly: true, Partitions: true, Transforms: true, UsesBounds: true,
+func traits(options map[string]string) connect.Traits {
+	t := connect.Traits{
+		IgnoresZone: true, EndsEarly: true, Partitions: true, Transforms: true, UsesBounds: true, Describes: true,
 	}
+	if !slices.ContainsFunc(snapshotKeys, func(key string) bool { return options[key] != "" }) {
+		t.WhenMaterialized = map[string]string{"streaming": "true"}
+	}
+	return t
 }
 
 // table is a table of the connector.
@@ -30,6 +36,8 @@ type table struct {
 	database, name string            // in the catalog
 	branch         string            // "": the main one
 	properties     map[string]string // for a table that the sink creates
+	mustExist      bool
+	scan           iceberg.Scan
 	sink           sinkSettings
 }
 
@@ -43,7 +51,7 @@ func newTable(declared *connect.Table, all *option.Reader) connect.Connector {
 	t := &table{
 		Table: declared, server: readServer(o), properties: map[string]string{}, sink: readSinkOptions(o),
 		database: cmp.Or(o.Text("catalog-database"), own, "default_database"),
-		name:     cmp.Or(o.Text("catalog-table"), declared.Name),
+		name:     cmp.Or(o.Text("catalog-table"), declared.Name), mustExist: !o.Flag(createKey),
 	}
 	if t.branch = o.Text("branch"); t.branch == "main" {
 		t.branch = ""
@@ -53,6 +61,11 @@ func newTable(declared *connect.Table, all *option.Reader) connect.Connector {
 			all.Known[key], t.properties[key] = true, value
 		}
 	}
+	if err := checkProperties(t.properties); err != nil {
+		all.Failf(formatKey, "%w", err)
+	}
+	t.scan = readScan(o, t.branch)
+	t.scan.Catalog, t.scan.Table = t.server.config(), t.qualified()
 	return t
 }
 
@@ -77,15 +90,17 @@ func (t *table) newSchema() (*ice.Schema, error) {
 	return schemaOf(columns, t.PrimaryKey)
 }
 
+func (t *table) qualified() iceberg.Name { return t.server.nameOf(t.database, t.name) }
+
+func (t *table) spec(schema *ice.Schema) (*ice.PartitionSpec, error) {
+	return specOf(schema, t.Partitions)
+}
+
 func (t *table) Place() connect.Place {
 	return connect.Place{
-		Name:    "the Iceberg table " + strings.Join(append(t.server.base[:len(t.server.base):len(t.server.base)], t.database, t.name), "."),
+		Name:    "the Iceberg table " + t.qualified().String(),
 		Address: strings.TrimRight(t.server.settings["uri"], "/") + " " + t.server.settings["warehouse"],
 	}
 }
 
 func (*table) Resources() connect.Resources { return connect.Resources{} }
-
-func (*table) Source([]int) (*connect.Source, error) { return nil, connect.ErrWriteOnly }
-
-func (t *table) History() (connect.History, error) { return t.NoHistory() }

@@ -1,10 +1,13 @@
 package icebergtable
 
 import (
+	"maps"
 	"math"
-	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/flink-go/flink-go/internal/client/iceberg"
 	"github.com/flink-go/flink-go/internal/sql/connect/option"
 )
 
@@ -33,6 +36,8 @@ var serverOptions = option.Declare("iceberg catalog",
 	option.Secret("credential", "`client-id:secret`, which is exchanged for tokens by OAuth2"),
 	free(option.Text("oauth2-server-uri", "", "Where that is done. Unset: at the catalog")),
 	free(option.Text("scope", "", "The scope of those tokens. Unset: `catalog`")),
+	free(option.Text("audience", "", "Their audience")),
+	free(option.Text("resource", "", "The resource that they are for")),
 	option.Secret("header.*", "A header for each request to the catalog"),
 	free(option.Text("s3.endpoint", "", "The URL of an S3 service other than Amazon's")),
 	free(option.Flag("s3.path-style-access", "", "Whether the bucket is part of the path, and not of the host name")),
@@ -40,6 +45,8 @@ var serverOptions = option.Declare("iceberg catalog",
 	option.Secret("s3.access-key-id", "The key for S3. Unset: one from the catalog, or from the environment"),
 	option.Secret("s3.secret-access-key", "The secret of that key"),
 	option.Secret("s3.session-token", "The session token of that key"),
+	free(option.Choice("s3.sse.type", "", "How S3 encrypts new files", "none", "s3", "kms")),
+	free(option.Text("s3.sse.key", "", "The ID of the key for `kms`")),
 	option.Harmless("the location of a file says how it is opened", "io-impl=org.apache.iceberg.aws.s3.S3FileIO|"+
 		"org.apache.iceberg.io.ResolvingFileIO|org.apache.iceberg.hadoop.HadoopFileIO"),
 	option.Harmless("each script asks the catalog again", "cache-enabled=false", "cache.expiration-interval-ms"),
@@ -49,10 +56,10 @@ var serverOptions = option.Declare("iceberg catalog",
 		"flink.hadoop.*", "rest.client.*", "http-client.*", "rest-metrics-reporting-enabled=false", "metrics-reporter-impl",
 		"s3.multipart.*", "s3.delete.*", "s3.retry.*", "s3.staging-dir", "s3.checksum-enabled"),
 	option.Refused("use 'token' or 'credential'", "rest.auth.type=none|oauth2", "rest.sigv4-enabled=false",
-		"rest.signing-*", "rest.auth.*", "audience", "resource"),
+		"rest.signing-*", "rest.auth.*"),
 	option.Refused("set a key, or let the catalog give one", "client.assume-role.*", "client.factory",
 		"client.credentials-provider*", "s3.remote-signing-enabled=false"),
-	option.Refused("set that for the bucket", "s3.sse.type=none", "s3.sse.*", "s3.acl", "s3.write.*"),
+	option.Refused("set that for the bucket", "s3.acl", "s3.write.*"),
 )
 
 // The values of starting-strategy.
@@ -82,6 +89,8 @@ var sourceOptions = option.Declare("iceberg source", "These may also be properti
 		fromSnapshot, fromTimestamp).OnEdit(option.IsStart),
 	anyInteger("start-snapshot-id", "The snapshot for that").OnEdit(option.IsStart),
 	anyInteger("start-snapshot-timestamp", "The time for that, in milliseconds since 1970").OnEdit(option.IsStart),
+	option.Flag(skipKey, "false", "Whether a stream skips a commit that removes or updates rows, with a warning, "+
+		"instead of failing. Flink always skips it").OnEdit(option.IsSkip),
 	option.Harmless("it only tunes Flink's source", "split-size", "split-lookback", "split-file-open-cost",
 		"include-column-stats", "max-planning-snapshot-count", "max-allowed-planning-failures"),
 	option.Harmless("the case of names always counts", "case-sensitive=true"),
@@ -89,6 +98,8 @@ var sourceOptions = option.Declare("iceberg source", "These may also be properti
 	option.Refused("write LIMIT in the query", "limit=-1"),
 	option.Refused("declare a WATERMARK", "watermark-column", "watermark-column-time-unit"),
 )
+
+const createKey = "sink.create-table"
 
 // propertyKeys are those of the options that become properties of a table that its sink creates.
 var propertyKeys = []string{"format-version", "write.*", "read.*", "commit.*", "history.*", "gc.enabled", "comment"}
@@ -98,6 +109,8 @@ var tableOptions = option.Declare("iceberg", "A table of an Iceberg catalog take
 	free(option.Text("catalog-name", "", "A name for the catalog, which Flink requires")),
 	option.Text("catalog-database", "", "The database in the catalog. Unset: that of this table").OnEdit(option.IsPlace),
 	option.Text("catalog-table", "", "The table in that database. Unset: the name of this table").OnEdit(option.IsPlace),
+	free(option.Flag(createKey, "true", "Whether a sink creates the table if it is missing. It is `false` for the tables "+
+		"of a catalog; not in Flink")),
 	option.Text("branch", "main", "The branch to read").OnEdit(option.IsPlace),
 	option.Family("", serverOptions), option.Family("", sourceOptions), option.Family("", sinkOptions),
 )...)
@@ -117,28 +130,43 @@ type server struct {
 	defaultDatabase string
 }
 
+func (s *server) config() iceberg.Config {
+	c := iceberg.Config{Properties: s.settings, Secrets: map[string]func() (string, error){}}
+	for key, secret := range s.secrets {
+		c.Secrets[key] = secret.Read
+	}
+	return c
+}
+
+func (s *server) namespace(database string) []string { return append(slices.Clone(s.base), database) }
+
+func (s *server) nameOf(database, table string) iceberg.Name {
+	return iceberg.Name{Namespace: s.namespace(database), Table: table}
+}
+
 func readServer(o *option.Values) *server {
 	o.Choice("catalog-type")
 	s := &server{
 		settings: map[string]string{}, secrets: map[string]option.SecretValue{},
 		base: option.SplitList(o.Text("base-namespace"), "."), defaultDatabase: o.Text("default-database"),
 	}
-	for _, key := range []string{"uri", "warehouse", "prefix", "oauth2-server-uri", "scope", "s3.endpoint", "client.region"} {
-		if value := o.Text(key); value != "" {
-			s.settings[key] = value
-		}
+	for _, key := range []string{
+		"uri", "warehouse", "prefix", "oauth2-server-uri", "scope", "audience", "resource", "s3.endpoint", "client.region",
+		"s3.sse.key",
+	} {
+		s.settings[key] = o.Text(key)
 	}
-	if o.Flag("s3.path-style-access") {
-		s.settings["s3.path-style-access"] = "true"
+	if s.settings["s3.sse.type"] = o.Choice("s3.sse.type"); o.IsSet("s3.path-style-access") {
+		s.settings["s3.path-style-access"] = strconv.FormatBool(o.Flag("s3.path-style-access"))
 	}
+	maps.DeleteFunc(s.settings, func(_, value string) bool { return value == "" })
 	for key := range o.All.Given {
 		if k, ok := option.FindKey(o.Keys, key); ok && k.Type.Name == "secret" {
 			s.secrets[key] = o.Secret(key)
 		}
 	}
-	if u, err := url.Parse(s.settings["uri"]); o.IsSet("uri") && (err != nil || u.Host == "" || u.User != nil ||
-		u.Scheme != "http" && u.Scheme != "https") {
-		o.Invalid("uri", "the URL of a REST catalog without a user, such as http://localhost:8181")
+	if err := s.config().Check(); err != nil && s.settings["uri"] != "" {
+		o.Failf("uri", "%w", err)
 	}
 	return s
 }

@@ -140,3 +140,37 @@ func sqlType(f ice.NestedField) (t types.Type, err error) {
 	}
 	return t.WithNotNull(f.Required), nil
 }
+
+// columnsOf is the reverse of schemaOf. There is no key if a nested field is part of it.
+func columnsOf(schema *ice.Schema) (columns []types.Field, key []string, _ error) {
+	for _, f := range schema.Fields() {
+		t, err := sqlType(f)
+		if err != nil {
+			return nil, nil, err
+		}
+		columns = append(columns, types.Field{Name: f.Name, Type: t})
+		if slices.Contains(schema.IdentifierFieldIDs, f.ID) { // They are a set, so the columns decide the order.
+			key = append(key, f.Name)
+		}
+	}
+	if len(key) < len(schema.IdentifierFieldIDs) {
+		key = nil
+	}
+	return columns, key, nil
+}
+
+// fieldNamed does not take a dot in the name for a path, as a Schema does.
+func fieldNamed(fields []ice.NestedField, name string) (ice.NestedField, bool) {
+	return fieldAt(fields, slices.IndexFunc(fields, func(f ice.NestedField) bool { return f.Name == name }))
+}
+
+func fieldWithID(fields []ice.NestedField, id int) (ice.NestedField, bool) {
+	return fieldAt(fields, slices.IndexFunc(fields, func(f ice.NestedField) bool { return f.ID == id }))
+}
+
+func fieldAt(fields []ice.NestedField, i int) (f ice.NestedField, found bool) {
+	if i < 0 {
+		return f, false
+	}
+	return fields[i], true
+}

@@ -29,7 +29,11 @@ func converts(from parquetfile.Type, to *types.Type) bool {
 	case parquetfile.Decimal:
 		return to.Kind == types.Decimal && from.Scale >= 0 && from.Scale <= types.MaxDecimal && from.Width <= 16
 	case parquetfile.Date:
-		return to.Kind == types.Date && from.Physical == parquetfile.Int32
+		return (to.Kind == types.Date || to.Kind == types.Timestamp) && from.Physical == parquetfile.Int32
+	case parquetfile.Time:
+		return to.Kind == types.Time && integer
+	case parquetfile.UUID:
+		return to.Kind == types.Binary || to.Kind == types.Varbinary
 	case parquetfile.Timestamp:
 		return to.IsTimestamp()
 	case parquetfile.Plain, parquetfile.Text:
@@ -48,6 +52,16 @@ func converts(from parquetfile.Type, to *types.Type) bool {
 	default:
 		return integer && (to.IsInteger() || to.Kind == types.Decimal)
 	}
+}
+
+// Convert returns one value in the plain encoding as t, unless it does not fit.
+func Convert(from parquetfile.Type, plain []byte, t types.Type) (_ vector.Value, ok bool) {
+	if from.Width = len(plain); !converts(from, &t) {
+		return vector.Value{}, false
+	}
+	c, v := converter{from: from, to: t}, vector.New(t)
+	c.load(&v, &parquetfile.Values{Data: plain, Width: len(plain), Offsets: []uint32{0, 0}}, 0, []int32{0})
+	return v.Get(0), len(c.faults) == 0
 }
 
 func (c *converter) misfit(index int, value any) {
@@ -71,7 +85,7 @@ func (c *converter) load(v *vector.Vector, from *parquetfile.Values, base int, p
 		c.loadDecimals(v, from, base, picks)
 	case c.from.Physical == parquetfile.Int96:
 		c.loadInt96(v, from, base, picks)
-	case c.to.IsTimestamp():
+	case c.to.IsTimestamp(), c.to.Kind == types.Time:
 		v.Ints = appendIntegers(v.Ints, from, base, picks)
 		c.toMicros(v.Ints, start)
 	default:
@@ -162,14 +176,24 @@ func (c *converter) checkIntegers(values []int64, start int) {
 }
 
 func (c *converter) toMicros(values []int64, start int) {
-	for i := start; i < len(values) && c.from.Unit != time.Microsecond; i++ {
+	unit, factor := " ms", int64(1000)
+	if c.from.Logical == parquetfile.Date {
+		unit, factor = " days", calendar.Day
+	}
+	for i := start; i < len(values) && (c.from.Unit != time.Microsecond || factor == calendar.Day); i++ {
 		switch n := values[i]; {
 		case c.from.Unit == time.Nanosecond:
 			values[i] = calendar.FloorDiv(n, 1000)
-		case n > math.MaxInt64/1000 || n < math.MinInt64/1000:
-			c.misfit(i, fmt.Sprint(n, " ms"))
+		case n > math.MaxInt64/factor || n < math.MinInt64/factor:
+			c.misfit(i, fmt.Sprint(n, unit))
 		default:
-			values[i] = n * 1000
+			values[i] = n * factor
+		}
+	}
+	for i := start; i < len(values) && c.to.Kind == types.Time; i++ {
+		if values[i] < 0 || values[i] >= calendar.Day {
+			c.faults = append(c.faults, Fault{i, fmt.Errorf("%d µs is no time of day", values[i])})
+			values[i] = 0
 		}
 	}
 	if tick := calendar.Tick(c.to.Precision); tick > max(c.from.Unit.Microseconds(), 1) {

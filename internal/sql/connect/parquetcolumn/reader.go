@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/flink-go/flink-go/internal/format/parquetfile"
+	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
@@ -74,6 +75,15 @@ func (r *Reader) Limits(s parquetfile.Statistics) (low, high vector.Value) {
 		return vector.Value{Null: true}, vector.Value{Null: true}
 	}
 	return v.Get(0), v.Get(1)
+}
+
+// Excludes reports whether the statistics of a row group show that it has no row within a bound.
+func (r *Reader) Excludes(group *parquetfile.RowGroup, b *connect.Bound) bool {
+	s := r.file.Statistics(group, r.Column())
+	low, high := r.Limits(s)
+	allNull := s.Nulls == group.NumRows && !r.to.NotNull
+	wantsNulls := b.KeepsNulls && (!s.NullsKnown || s.Nulls > 0)
+	return !wantsNulls && (allNull || b.Excludes(vector.ClassOf(r.to), low, high))
 }
 
 // Begin moves to the start of a row group.
