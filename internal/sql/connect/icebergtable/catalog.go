@@ -202,8 +202,7 @@ func (c *catalog) Table(ctx context.Context, database, name string) (*syntax.Cre
 	}
 	properties := map[string]string{formatKey: strconv.Itoa(t.FormatVersion)}
 	maps.Copy(properties, t.Properties)
-	schemas := t.Schemas()
-	fields, newest := t.Schema().Fields(), schemas[len(schemas)-1].HighestFieldID()
+	fields, newest := t.Schema().Fields(), t.Schemas[0].HighestFieldID()
 	first := len(fields)
 	for first > 0 && fields[first-1].ID > newest && !fields[first-1].Required {
 		first--

@@ -32,7 +32,7 @@ func openColumn(f *iceberg.File, declared *connect.Column) (c column, err error)
 	c.Column = declared
 	field, found := fieldNamed(f.Schema.Fields(), c.Name)
 	// A job must not stop because a column is renamed while it runs.
-	for _, older := range f.Table.Schemas() {
+	for _, older := range slices.Backward(f.Table.Schemas) {
 		if was, existed := fieldNamed(older.Fields(), c.Name); existed && !found {
 			field, found = fieldWithID(f.Schema.Fields(), was.ID)
 			break
