@@ -24,14 +24,7 @@ type Condition struct {
 // Records returns a source of the rows that meet all conditions, as structs.
 func Records[T any](s Scan, conditions []Condition) stream.Source[T] {
 	s.PastSchema = true
-	s.Bounds = func(schema *ice.Schema) (bounds []Bound) {
-		for _, c := range conditions {
-			if f, err := c.bind(schema); err == nil { // else the readers report it
-				bounds = append(bounds, Bound{Column: c.Column, Min: f.literal(f.low), Max: f.literal(f.high)})
-			}
-		}
-		return bounds
-	}
+	s.Bounds = func(schema *ice.Schema) []Bound { return boundsOf(schema, conditions) }
 	record := reflect.TypeFor[T]()
 	source := NewSource(s, func(_ *stream.RuntimeContext, f *File, row int64) (FileReader[T], error) {
 		r, err := openRecords(f, row, record, conditions)
@@ -41,6 +34,15 @@ func Records[T any](s Scan, conditions []Condition) stream.Source[T] {
 		source.Faults = append(source.Faults, fmt.Sprintf("records must be structs with exported fields, not %s", record))
 	}
 	return source
+}
+
+func boundsOf(schema *ice.Schema, conditions []Condition) (bounds []Bound) {
+	for _, c := range conditions {
+		if f, err := c.bind(schema); err == nil { // else the readers report it
+			bounds = append(bounds, Bound{Column: c.Column, Min: f.literal(f.low), Max: f.literal(f.high)})
+		}
+	}
+	return bounds
 }
 
 func (s span) literal(limit parquet.Value) ice.Literal {
