@@ -32,7 +32,7 @@ func TestInsertOverwrite(t *testing.T) {
 		{sql: "INSERT OVERWRITE t PARTITION (" + day + ", h = 1) SELECT v FROM t WHERE v < 0", want: "h=2:20 h=3:3"},
 		{sql: "INSERT OVERWRITE t SELECT CAST(CONCAT('x', CAST(v AS STRING)) AS INT), d, h FROM t", refusal: "x"},
 		{sql: "INSERT OVERWRITE t PARTITION (v = 1) SELECT d, h FROM t", refusal: "no partition column"},
-		{sql: "INSERT OVERWRITE nowhere VALUES (1)", refusal: "needs a filesystem table"},
+		{sql: "INSERT OVERWRITE nowhere VALUES (1)", refusal: "needs a filesystem or iceberg table"},
 		{refusal: "one overwrites it", sql: `EXECUTE STATEMENT SET BEGIN
 			INSERT OVERWRITE t PARTITION (` + day + `) VALUES (1, 1);
 			INSERT INTO t PARTITION (` + day + `, h = 1) VALUES (2); END`},

@@ -47,7 +47,7 @@ func generateLeaf(r *rand.Rand) generated {
 			return time.Unix(r.Int64N(2*seconds)-seconds, r.Int64N(1e9)).UTC().Truncate(tick)
 		})
 	}
-	precision := 1 + r.IntN(maxPrecision)
+	precision := 1 + r.IntN(parquetfile.MaxPrecision)
 	scale := r.IntN(precision + 1)
 	leaves := []generated{
 		leafGenerator("", func() bool { return r.IntN(2) == 0 }),

@@ -18,7 +18,7 @@ var isoTimes timetext.Parser
 // data set that has a column in both places.
 type omission struct {
 	parquetfile.Field
-	encode encodeFunc
+	encode parquetfile.Encoder
 	value  parquet.Value // that readers get from the directory's name
 }
 
@@ -53,7 +53,7 @@ func newOmission(f parquetfile.Field, column hive.Column) (o omission, ok bool) 
 		column.Store(read, &isoTimes) != nil {
 		return o, false
 	}
-	_, o.encode, _ = leafOf(t, f.Option) // schemaOf has checked it
+	_, o.encode, _ = parquetfile.LeafOf(t, f.Option) // schemaOf has checked it
 	o.Field = f
 	var err error
 	o.value, err = o.valueOf(read)

@@ -21,9 +21,9 @@ type shredder struct {
 	nullable   bool // nil is null
 	repetition int  // the level of its own repeats, for a slice or map
 
-	encode   encodeFunc  // of a leaf
-	children []*shredder // the fields of a struct, the element of a slice, or the key and value of a map
-	index    []int       // in its struct
+	encode   parquetfile.Encoder // of a leaf
+	children []*shredder         // the fields of a struct, the element of a slice, or the key and value of a map
+	index    []int               // in its struct
 }
 
 // schemaBuilder numbers the columns while it walks a type.
@@ -68,7 +68,7 @@ func (b *schemaBuilder) build(
 	switch {
 	case parquetfile.IsLeaf(t):
 		b.columns++
-		if node, s.encode, err = leafOf(t, option); err != nil {
+		if node, s.encode, err = parquetfile.LeafOf(t, option); err != nil {
 			err = fmt.Errorf("field %s: %w", path, err)
 		}
 	case t.Kind() == reflect.Slice:
@@ -78,7 +78,7 @@ func (b *schemaBuilder) build(
 	case t.Kind() == reflect.Map || len(fieldsOf(t)) == 0:
 		err = fmt.Errorf("field %s: type %s is not supported", path, t)
 	default:
-		group := orderedGroup{Group: parquet.Group{}}
+		var group parquetfile.OrderedGroup
 		for _, f := range fieldsOf(t) {
 			omits := func(o omission) bool { return o.Column == f.Column }
 			if len(b.open) == 1 && slices.ContainsFunc(b.omitted, omits) {
@@ -87,11 +87,11 @@ func (b *schemaBuilder) build(
 			if group.Group[f.Column] != nil {
 				return nil, nil, fmt.Errorf("%s has two fields for column %q", t, f.Column)
 			}
-			group.Group[f.Column] = child(f.Type, path+"."+f.Name, f.Option, repetition)
+			group.Add(f.Column, child(f.Type, path+"."+f.Name, f.Option, repetition))
 			if err != nil {
 				break
 			}
-			s.children[len(s.children)-1].index, group.order = f.Index, append(group.order, f.Column)
+			s.children[len(s.children)-1].index = f.Index
 		}
 		node = group
 	}
@@ -100,18 +100,6 @@ func (b *schemaBuilder) build(
 		node = parquet.Optional(node)
 	}
 	return node, s, err
-}
-
-// orderedGroup has its fields in the order of the struct. A Group sorts them by name.
-type orderedGroup struct {
-	parquet.Group
-	order []string
-}
-
-func (g orderedGroup) Fields() []parquet.Field {
-	return slices.SortedFunc(slices.Values(g.Group.Fields()), func(a, b parquet.Field) int {
-		return slices.Index(g.order, a.Name()) - slices.Index(g.order, b.Name())
-	})
 }
 
 const (

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -123,12 +124,13 @@ func OpenSink(t *Table, overwrite bool) (*Sink, error) {
 	case errors.Is(err, ErrReadOnly):
 		return nil, t.refusal(err)
 	case overwrite && !t.Traits().Overwrites:
-		return nil, fmt.Errorf("INSERT OVERWRITE needs a filesystem table, but `%s` has the connector %s: use INSERT INTO",
-			t.Name, t.Options["connector"])
+		return nil, fmt.Errorf("INSERT OVERWRITE needs a filesystem or iceberg table, but `%s` has the connector %s: "+
+			"use INSERT INTO", t.Name, t.Options["connector"])
 	case err != nil:
 		return nil, err
 	}
-	sink.Parallelism, sink.Warnings = o.sinkParallelism, append(sink.Warnings, o.Warnings...)
+	sink.Parallelism = cmp.Or(o.sinkParallelism, sink.Parallelism)
+	sink.Warnings = append(sink.Warnings, o.Warnings...)
 	return sink, nil
 }
 

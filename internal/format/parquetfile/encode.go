@@ -1,4 +1,4 @@
-package parquet
+package parquetfile
 
 import (
 	"encoding/binary"
@@ -7,37 +7,38 @@ import (
 	"math"
 	"math/big"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/parquet-go/parquet-go"
 
-	"github.com/flink-go/flink-go/internal/format/parquetfile"
 	"github.com/flink-go/flink-go/internal/format/swar"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
-type encodeFunc func(reflect.Value) (parquet.Value, error)
+// Encoder converts a Go value to that of its column.
+type Encoder func(reflect.Value) (parquet.Value, error)
 
-// leafOf returns the column type of a Go type and the conversion to it.
-func leafOf(t reflect.Type, option string) (parquet.Node, encodeFunc, error) {
+// LeafOf returns the column type of a Go type and the conversion to it.
+func LeafOf(t reflect.Type, option string) (parquet.Node, Encoder, error) {
 	zero := reflect.Zero(t)
-	total := func(node parquet.Node, f func(reflect.Value) parquet.Value) (parquet.Node, encodeFunc, error) {
+	total := func(node parquet.Node, f func(reflect.Value) parquet.Value) (parquet.Node, Encoder, error) {
 		return node, func(v reflect.Value) (parquet.Value, error) { return f(v), nil }, nil
 	}
 	switch kind := t.Kind(); {
-	case t == parquetfile.TimeType:
+	case t == TimeType:
 		return timeLeaf(option)
-	case t == parquetfile.DurationType && option == "time":
+	case t == DurationType && option == "time":
 		return total(parquet.TimeAdjusted(parquet.Microsecond, false), func(v reflect.Value) parquet.Value {
 			return parquet.Int64Value(time.Duration(v.Int()).Microseconds())
 		})
-	case strings.HasPrefix(option, "decimal") && (t == parquetfile.RatType || kind == reflect.String):
+	case strings.HasPrefix(option, "decimal") && (t == RatType || kind == reflect.String):
 		return decimalLeaf(option)
 	case option != "":
 		return nil, nil, fmt.Errorf("type %s has no option %q", t, option)
-	case t == parquetfile.RatType:
+	case t == RatType:
 		return nil, nil, errors.New("big.Rat needs the option decimal(PRECISION,SCALE)")
 	case kind == reflect.Bool:
 		return total(parquet.Leaf(parquet.BooleanType), func(v reflect.Value) parquet.Value {
@@ -63,7 +64,7 @@ func leafOf(t reflect.Type, option string) (parquet.Node, encodeFunc, error) {
 		return total(parquet.Leaf(parquet.ByteArrayType), func(v reflect.Value) parquet.Value {
 			return parquet.ByteArrayValue(v.Bytes())
 		})
-	case parquetfile.IsBytes(t) && t.Len() > 0:
+	case IsBytes(t) && t.Len() > 0:
 		return total(parquet.Leaf(parquet.FixedLenByteArrayType(t.Len())), encodeArray)
 	}
 	return nil, nil, fmt.Errorf("type %s is not supported", t)
@@ -89,13 +90,13 @@ func encodeArray(v reflect.Value) parquet.Value {
 	return parquet.FixedLenByteArrayValue(array.Bytes())
 }
 
-func timeLeaf(option string) (parquet.Node, encodeFunc, error) {
+func timeLeaf(option string) (parquet.Node, Encoder, error) {
 	if option == "date" {
 		return parquet.Date(), func(v reflect.Value) (parquet.Value, error) {
 			t, _ := reflect.TypeAssert[time.Time](v)
 			_, offset := t.Zone()
 			local := t.Unix() + int64(offset)
-			days := local/parquetfile.SecondsPerDay + local%parquetfile.SecondsPerDay>>63 // rounded down
+			days := local/SecondsPerDay + local%SecondsPerDay>>63 // rounded down
 			if days != int64(int32(days)) {
 				return parquet.Value{}, fmt.Errorf("%s is out of range for a date", t)
 			}
@@ -123,17 +124,17 @@ func timeLeaf(option string) (parquet.Node, encodeFunc, error) {
 	}, nil
 }
 
-// maxPrecision is what Spark, Hive and Flink can read.
-const maxPrecision = 38
+// MaxPrecision is that of decimals which Spark, Hive and Flink can read.
+const MaxPrecision = 38
 
-func decimalLeaf(option string) (parquet.Node, encodeFunc, error) {
+func decimalLeaf(option string) (parquet.Node, Encoder, error) {
 	var precision, scale int
 	_, err := fmt.Sscanf(option, "decimal(%d,%d)", &precision, &scale)
-	if err != nil || scale < 0 || scale > precision || precision < 1 || precision > maxPrecision {
+	if err != nil || scale < 0 || scale > precision || precision < 1 || precision > MaxPrecision {
 		return nil, nil, fmt.Errorf("%q must be decimal(PRECISION,SCALE) with SCALE <= PRECISION <= %d", option,
-			maxPrecision)
+			MaxPrecision)
 	}
-	limit, factor := parquetfile.Pow10(precision), new(big.Rat).SetInt(parquetfile.Pow10(scale))
+	limit, factor := Pow10(precision), new(big.Rat).SetInt(Pow10(scale))
 	size := limit.BitLen()/8 + 1
 	wrap := new(big.Int).Lsh(big.NewInt(1), uint(8*size)) // turns a negative number into its two's complement
 	node := parquet.Decimal(scale, precision, parquet.FixedLenByteArrayType(size))
@@ -156,4 +157,25 @@ func decimalLeaf(option string) (parquet.Node, encodeFunc, error) {
 		}
 		return parquet.FixedLenByteArrayValue(new(big.Int).Mod(scaled.Num(), wrap).FillBytes(make([]byte, size))), nil
 	}, nil
+}
+
+// OrderedGroup has its fields in the order in which they were added. A Group sorts them by name.
+type OrderedGroup struct {
+	parquet.Group
+	order []string
+}
+
+// Add appends a field.
+func (g *OrderedGroup) Add(name string, node parquet.Node) {
+	if g.Group == nil {
+		g.Group = parquet.Group{}
+	}
+	g.Group[name], g.order = node, append(g.order, name)
+}
+
+// Fields implements parquet.Node.
+func (g OrderedGroup) Fields() []parquet.Field {
+	return slices.SortedFunc(slices.Values(g.Group.Fields()), func(a, b parquet.Field) int {
+		return slices.Index(g.order, a.Name()) - slices.Index(g.order, b.Name())
+	})
 }

@@ -1,0 +1,164 @@
+package icebergsink
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
+	"github.com/parquet-go/parquet-go/compress/zstd"
+
+	"github.com/flink-go/flink-go/internal/client/iceberg"
+	"github.com/flink-go/flink-go/internal/format/parquetfile"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
+)
+
+// The table properties about data files that a statement may override.
+const (
+	CompressionProperty = "write.parquet.compression-codec"
+	FileSizeProperty    = "write.target-file-size-bytes"
+)
+
+const (
+	// filePrefix marks the files that the sink may merge. Those of other engines may be laid out with a purpose.
+	filePrefix = "flink-go-"
+	batchRows  = 256
+	// maxRowGroupBytes bounds the memory of a file that is being written.
+	maxRowGroupBytes = 32 << 20
+)
+
+func isOwn(f *iceberg.DataFile) bool { return strings.HasPrefix(path.Base(f.Path), filePrefix) }
+
+// fastZstd compresses almost as well as the default level, in about half the time.
+var fastZstd = &zstd.Codec{Level: zstd.SpeedFastest}
+
+// layout is how the table's properties want files to be written.
+type layout struct {
+	codec                    compress.Codec
+	fileBytes, rowGroupBytes int64
+}
+
+func (t *target) layout() (l layout, err error) {
+	switch name := strings.ToUpper(t.property(CompressionProperty, "zstd")); name {
+	case "ZSTD":
+		l.codec = fastZstd
+	case "LZ4":
+		l.codec = &parquet.Lz4Raw
+	default:
+		if l.codec = parquetfile.Codecs[name]; l.codec == nil {
+			return l, fmt.Errorf("%s is %q: set it to zstd, snappy, gzip, brotli, lz4 or uncompressed", CompressionProperty, name)
+		}
+	}
+	if t.table.Properties["encryption.key-id"] != "" {
+		return l, errors.New("encrypted tables cannot be written")
+	}
+	var fileErr, groupErr error
+	l.fileBytes, fileErr = t.positive(FileSizeProperty, 512<<20)
+	l.rowGroupBytes, groupErr = t.positive("write.parquet.row-group-size-bytes", maxRowGroupBytes)
+	l.rowGroupBytes = min(l.rowGroupBytes, maxRowGroupBytes)
+	return l, errors.Join(fileErr, groupErr)
+}
+
+func (t *target) positive(key string, fallback int64) (int64, error) {
+	text := t.property(key, strconv.FormatInt(fallback, 10))
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < 1 {
+		return fallback, fmt.Errorf("%s is %q: set it to a whole number above 0", key, text)
+	}
+	return n, nil
+}
+
+// dataFile is a Parquet file that is being written.
+type dataFile struct {
+	iceberg.DataFile
+	layout
+	shape   *shape
+	out     storage.Writer
+	parquet *parquet.GenericWriter[any]
+	batch   [][]parquet.Value // by column
+	nans    []int64           // by column
+	flushed int64             // the size at the end of the last row group
+}
+
+func (t *target) createFile(ctx context.Context, s *shape, spec int, partition [][]byte) (*dataFile, error) {
+	l, err := t.layout()
+	if err != nil {
+		return nil, err
+	}
+	f := &dataFile{layout: l, shape: s, batch: make([][]parquet.Value, len(s.leaves)), nans: make([]int64, len(s.leaves))}
+	f.Path, f.Spec, f.Partition = t.table.DataLocation(filePrefix+strings.ToLower(rand.Text())+".parquet"), spec, partition
+	if f.out, err = t.table.CreateFile(ctx, f.Path); err != nil {
+		return nil, err
+	}
+	// All readers know this page version and encoding.
+	options := []parquet.WriterOption{
+		s.parquet, parquet.Compression(l.codec), parquet.DataPageVersion(1), parquet.DefaultEncoding(&parquet.Plain),
+		parquet.DataPageStatistics(false),
+	}
+	for column, name := range s.parquet.Columns() {
+		if leaf := s.leaves[column]; leaf.kind == parquet.ByteArray && !leaf.isText { // Bounds would repeat whole blobs.
+			options = append(options, parquet.SkipPageBounds(name...))
+		}
+	}
+	f.parquet = parquet.NewGenericWriter[any](f.out, options...)
+	return f, nil
+}
+
+// endRow follows the values of a row. Their bytes must stay unchanged until writeBatch.
+func (f *dataFile) endRow() error {
+	if f.Rows++; f.Rows%batchRows != 0 {
+		return nil
+	}
+	return f.writeBatch()
+}
+
+func (f *dataFile) writeBatch() error {
+	for column, values := range f.batch {
+		if kind := f.shape.leaves[column].kind; kind == parquet.Float || kind == parquet.Double {
+			f.nans[column] += countNaNs(values)
+		}
+		if _, err := f.parquet.ColumnWriters()[column].WriteRowValues(values); err != nil {
+			return err
+		}
+		f.batch[column] = values[:0]
+	}
+	if f.Size = f.parquet.Size(); f.Size-f.flushed < f.rowGroupBytes {
+		return nil
+	}
+	return f.endRowGroup()
+}
+
+// endRowGroup frees the memory of what writeBatch has written.
+func (f *dataFile) endRowGroup() error {
+	err := f.parquet.Flush()
+	f.flushed = f.parquet.Size()
+	return err
+}
+
+// finish makes the file durable, and describes it.
+func (t *target) finish(f *dataFile) (iceberg.DataFile, error) {
+	err := f.writeBatch()
+	if err == nil {
+		err = f.parquet.Close()
+	}
+	if err == nil {
+		err = f.out.Commit()
+	}
+	if err != nil {
+		return iceberg.DataFile{}, fmt.Errorf("write %s: %w", f.Path, err)
+	}
+	f.Size, f.Stats = f.parquet.File().Size(), t.statsOf(f)
+	return f.DataFile, nil
+}
+
+// deleteFiles deletes files that nothing refers to. One that stays behind takes only space.
+func (t *target) deleteFiles(ctx context.Context, files []iceberg.DataFile) {
+	for _, f := range files {
+		_ = t.table.DeleteFile(ctx, f.Path)
+	}
+}
