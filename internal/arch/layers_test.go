@@ -28,7 +28,7 @@ var layers = []struct {
 
 var connectorFolders = []string{
 	"connectors", "formats", "internal/client/kafka", "internal/client/postgres", "internal/client/connectortest",
-	"internal/client/iceberg",
+	"internal/client/iceberg", "internal/client/icebergsink",
 	"internal/client/mysql",
 }
 
