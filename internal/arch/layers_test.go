@@ -29,7 +29,7 @@ var layers = []struct {
 var connectorFolders = []string{
 	"connectors", "formats", "internal/client/kafka", "internal/client/postgres", "internal/client/connectortest",
 	"internal/client/iceberg", "internal/client/icebergsink",
-	"internal/client/mysql",
+	"internal/client/dbfield", "internal/client/mysql",
 }
 
 // apart lists imports that the order of layers would allow, but that must not exist.

@@ -15,5 +15,6 @@
 //	kafka           reads and writes the topics of Apache Kafka
 //	mysql           reads and writes the tables of MySQL and MariaDB
 //	postgres        reads, captures and writes the tables of PostgreSQL
+//	dbfield         matches the fields of structs with the columns of a database
 //	connectortest   runs any source or sink without a cluster
 package client

@@ -27,6 +27,7 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/session"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/internal/testkit/leaktest"
+	"github.com/flink-go/flink-go/internal/testkit/mysqltest"
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/test/kafka/server"
 )
@@ -52,6 +53,7 @@ func TestMain(m *testing.M) {
 }
 
 func stopServers(code int) {
+	mysqltest.StopShared()
 	err := broker.Stop()
 	if postgresPort != "" {
 		err = errors.Join(err, controlPostgres("stop"), os.RemoveAll(localeDir()))

@@ -50,7 +50,6 @@ type Column struct {
 	Precision, Scale int
 
 	Unsigned, Nullable, Generated bool
-	HasDefault                    bool // an INSERT can leave it out
 }
 
 // Quoted returns the column's name for a statement.
@@ -84,7 +83,6 @@ type Table struct {
 	Columns      []Column
 	Key          []int   // the columns of the primary key
 	UniqueKeys   [][]int // those of all unique indexes, with the primary key; -1 stands for an expression
-	prefixes     [][]int // for each of those, the indexed length, or 0 for all
 }
 
 // ErrNoTable is wrapped by the error of Describe for a table that the user cannot see.
@@ -108,7 +106,7 @@ func (c *Conn) Describe(ctx context.Context, schema, name string) (*Table, error
 	t := &Table{Schema: found[0][0], Name: found[0][1], Engine: found[0][2]}
 	columns, err := c.Rows(ctx, `SELECT column_name, data_type, column_type, character_set_name, collation_name,
 		COALESCE(character_maximum_length, datetime_precision, numeric_precision), numeric_scale, is_nullable = 'YES',
-		COALESCE(generation_expression, '') <> '', column_default IS NOT NULL OR extra LIKE '%auto_increment%'
+		COALESCE(generation_expression, '') <> ''
 		FROM information_schema.columns`+where+" ORDER BY ordinal_position")
 	if err != nil {
 		return nil, err
@@ -116,15 +114,14 @@ func (c *Conn) Describe(ctx context.Context, schema, name string) (*Table, error
 	for _, row := range columns {
 		t.Columns = append(t.Columns, newColumn(row))
 	}
-	parts, err := c.Rows(ctx, "SELECT index_name, seq_in_index, column_name, sub_part FROM "+
+	parts, err := c.Rows(ctx, "SELECT index_name, seq_in_index, column_name FROM "+
 		"information_schema.statistics"+where+" AND non_unique = 0 ORDER BY index_name, seq_in_index")
 	for _, part := range parts {
 		if part[1] == "1" {
-			t.UniqueKeys, t.prefixes = append(t.UniqueKeys, nil), append(t.prefixes, nil)
+			t.UniqueKeys = append(t.UniqueKeys, nil)
 		}
 		last := len(t.UniqueKeys) - 1
-		prefix, _ := strconv.Atoi(part[3])
-		t.UniqueKeys[last], t.prefixes[last] = append(t.UniqueKeys[last], t.Index(part[2])), append(t.prefixes[last], prefix)
+		t.UniqueKeys[last] = append(t.UniqueKeys[last], t.Index(part[2]))
 		if part[0] == "PRIMARY" {
 			t.Key = t.UniqueKeys[last]
 		}
@@ -139,7 +136,6 @@ func newColumn(row []string) Column {
 	}
 	c.Precision, _ = strconv.Atoi(row[5])
 	c.Scale, _ = strconv.Atoi(row[6])
-	c.HasDefault = c.Nullable || c.Generated || row[9] == "1"
 	var known bool
 	switch c.Kind, known = kinds[c.Type]; {
 	case known:

@@ -23,10 +23,13 @@ const connectTimeout = 30 * time.Second
 
 // sessionSettings fix the text form of values and refuse those that do not fit, whatever the server's defaults. The
 // timeouts of a year allow for backpressure and for idle sinks.
-const sessionSettings = `SET NAMES utf8mb4; SET time_zone = '+00:00', autocommit = 1, sql_auto_is_null = 0,
-	sql_mode = 'STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_AUTO_VALUE_ON_ZERO', sql_safe_updates = 0,
+const sessionSettings = `SET NAMES utf8mb4; SET @flink_go_zone = @@time_zone; SET time_zone = '+00:00', autocommit = 1,
+	sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO', sql_auto_is_null = 0, sql_safe_updates = 0,
 	sql_select_limit = 18446744073709551615, sql_big_selects = 1, completion_type = 0,
 	net_write_timeout = 31536000, wait_timeout = 31536000`
+
+// useOwnZone returns to the time zone in which other clients evaluate defaults, triggers and views.
+const useOwnZone = "SET time_zone = @flink_go_zone"
 
 // Login is what a session was opened with, for one of another protocol to the same server.
 type Login struct {
@@ -42,7 +45,7 @@ type Conn struct {
 	Login   Login
 
 	maxPacket int
-	socket    net.Conn
+	socket    *socket
 	session   session
 }
 
@@ -76,11 +79,15 @@ func (c *Conn) open(ctx context.Context, s Settings) (err error) {
 	config := mysqldriver.NewConfig()
 	config.Net, config.Addr, config.DBName = "tcp", c.Login.Address, s.Database
 	config.User, config.Passwd = c.Login.User, c.Login.Password
-	config.ReadTimeout, config.Logger, config.MultiStatements = s.SocketTimeout, &mysqldriver.NopLogger{}, true
+	config.Logger, config.MultiStatements, config.InterpolateParams = &mysqldriver.NopLogger{}, true, true
 	config.MaxAllowedPacket, config.AllowFallbackToPlaintext = 1<<30, s.TLSMode == Preferred
-	config.DialFunc = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
-		c.socket, err = new(net.Dialer).DialContext(ctx, network, address)
-		return c.socket, err
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		plain, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		c.socket = c.newSocket(ctx, plain, s)
+		return c.socket, nil
 	}
 	secure, err := s.tlsConfig(c.Login.Address)
 	if err != nil {
@@ -93,7 +100,7 @@ func (c *Conn) open(ctx context.Context, s Settings) (err error) {
 	}
 	opened, err := connector.Connect(ctx)
 	if err != nil {
-		return classify(err)
+		return c.classify(err)
 	}
 	c.session = opened.(session)
 	if s.Variables != "" {
@@ -129,21 +136,29 @@ func (c *Conn) Close() {
 	if c == nil || c.session == nil {
 		return
 	}
-	_ = c.socket.SetDeadline(time.Now().Add(time.Second)) // nothing depends on a clean goodbye
+	c.socket.limit = time.Second // nothing depends on a clean goodbye
 	_ = c.session.Close()
 }
 
 // Exec runs statements, up to the first that fails.
 func (c *Conn) Exec(ctx context.Context, sql string) error {
 	_, err := c.session.ExecContext(ctx, sql, nil)
-	return classify(err)
+	return c.classify(err)
 }
 
 // Query runs statements, and lends each row of the first result to a function. If that fails, the session is closed.
 func (c *Conn) Query(ctx context.Context, sql string, each func(values [][]byte) error) error {
-	rows, err := c.session.QueryContext(ctx, sql, nil)
+	return c.query(ctx, sql, nil, each)
+}
+
+// query is Query with arguments for the question marks of the statement.
+func (c *Conn) query(ctx context.Context, sql string, args []driver.NamedValue, each func([][]byte) error) error {
+	rows, err := c.session.QueryContext(ctx, sql, args)
+	if errors.Is(err, driver.ErrSkip) {
+		return refusal("the condition of Where needs one ? for each of its %d arguments", len(args))
+	}
 	if err != nil {
-		return classify(err)
+		return c.classify(err)
 	}
 	n := len(rows.Columns())
 	row, values, numbers := make([]driver.Value, n), make([][]byte, n), make([]byte, 0, 32*n)
@@ -173,7 +188,7 @@ func (c *Conn) Query(ctx context.Context, sql string, each func(values [][]byte)
 	if closeErr := rows.Close(); errors.Is(err, io.EOF) {
 		err = closeErr
 	}
-	return classify(err)
+	return c.classify(err)
 }
 
 // Rows returns the first result of some statements. NULL is "".
@@ -199,9 +214,9 @@ func Code(err error) uint16 {
 
 // classify marks an error as refused if it concerns the login (class 28), or names and privileges (42). An
 // administrator can repair these while a job restarts.
-func classify(err error) error {
+func (c *Conn) classify(err error) error {
 	if errors.Is(err, mysqldriver.ErrInvalidConn) || errors.Is(err, driver.ErrBadConn) {
-		return fmt.Errorf("the connection was lost: %w", err)
+		return fmt.Errorf("the connection was lost: %w", cmp.Or(c.socket.err, err))
 	}
 	if e, ok := errors.AsType[*mysqldriver.MySQLError](err); ok {
 		if class := string(e.SQLState[:2]); class == "28" || class == "42" {

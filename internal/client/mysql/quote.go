@@ -1,9 +1,6 @@
 package mysql
 
-import (
-	"encoding/hex"
-	"strings"
-)
+import "strings"
 
 // QuoteName returns an identifier for a statement.
 func QuoteName(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
@@ -29,7 +26,7 @@ func (c *Column) AppendLiteral(dst, text []byte) []byte {
 	case text == nil:
 		return append(dst, "NULL"...)
 	case c.Kind == Binary:
-		return append(hex.AppendEncode(append(dst, "x'"...), text), '\'')
+		return appendText(append(dst, "_binary"...), text)
 	case c.Kind <= Bit && isNumber(text):
 		return append(dst, text...)
 	default:

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/client/dbfield"
 )
 
 // Relation names some columns of a table, for programs that know them only at run time, such as the SQL engine. Their
@@ -42,7 +43,7 @@ func newRelationConfig[O ~func(*config)](r Relation, options []O) *config {
 	c.tables = []*config{c}
 	var record []reflect.StructField
 	for i, name := range r.Columns {
-		c.fields = append(c.fields, field{name: name, tag: name, index: []int{i}})
+		c.fields = append(c.fields, dbfield.Field{Name: name, Tag: name, Index: []int{i}})
 		record = append(record, reflect.StructField{Name: "F" + strconv.Itoa(i), Type: reflect.TypeFor[*string]()})
 	}
 	c.record = reflect.StructOf(record)

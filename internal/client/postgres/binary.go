@@ -31,7 +31,7 @@ type binaryValue func(dst []byte, v reflect.Value) ([]byte, error)
 func (e *encoder) binaryValues(record reflect.Type) []binaryValue {
 	values := make([]binaryValue, len(e.fields))
 	for i, f := range e.fields {
-		t := record.FieldByIndex(f.index).Type
+		t := record.FieldByIndex(f.Index).Type
 		if t.Kind() == reflect.Pointer {
 			t = t.Elem()
 		}
@@ -93,7 +93,7 @@ func (e *encoder) appendBinaryRow(dst []byte, record reflect.Value, values []bin
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(values)))
 	for i, appendValue := range values {
 		dst = binary.BigEndian.AppendUint32(dst, binaryNull)
-		v, start := reflect.Indirect(record.FieldByIndex(e.fields[i].index)), len(dst)
+		v, start := reflect.Indirect(record.FieldByIndex(e.fields[i].Index)), len(dst)
 		if !v.IsValid() {
 			continue
 		}

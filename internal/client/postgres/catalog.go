@@ -97,21 +97,21 @@ func describe(ctx context.Context, conn *pgx.Conn, c *config) (*table, error) {
 	}
 	for _, f := range c.fields {
 		if c.isRelation() {
-			found, err := t.named([]string{f.name})
+			found, err := t.named([]string{f.Name})
 			if err != nil {
 				return nil, err
 			}
-			if found[0].NoCommas && slices.Contains(c.arrays, f.name) {
+			if found[0].NoCommas && slices.Contains(c.arrays, f.Name) {
 				return nil, refusal("the elements of column %s are not separated by commas: declare it as STRING",
 					found[0].quoted())
 			}
 			t.mapped = append(t.mapped, found[0])
 			continue
 		}
-		found := slices.DeleteFunc(slices.Clone(t.all), func(c column) bool { return !f.matches(c.Name) })
+		found := slices.DeleteFunc(slices.Clone(t.all), func(c column) bool { return !f.Matches(c.Name) })
 		if len(found) != 1 || slices.Contains(t.mapped, found[0]) {
 			return nil, refusal(`field %s needs exactly one column among %s: tag it with db:"NAME" or db:"-"`,
-				f.name, list(t.all))
+				f.Name, list(t.all))
 		}
 		t.mapped = append(t.mapped, found[0])
 	}

@@ -6,58 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/flink-go/flink-go/internal/client/dbfield"
 )
-
-// field is a field of the record type that belongs to a column.
-type field struct {
-	name, tag string
-	index     []int
-}
-
-// fieldsOf lists the fields of a struct, with those of embedded structs.
-func fieldsOf(t reflect.Type) (fields []field, err error) {
-	if t.Kind() != reflect.Struct {
-		return nil, fmt.Errorf("records must be structs, not %s", t)
-	}
-	for f := range t.Fields() {
-		tag, _, _ := strings.Cut(f.Tag.Get("db"), ",")
-		switch {
-		case tag == "-":
-		case f.Anonymous && tag == "":
-			inner, err := fieldsOf(f.Type)
-			if err != nil {
-				return nil, fmt.Errorf("embedded field %s needs a db tag: %w", f.Name, err)
-			}
-			for _, in := range inner {
-				fields = append(fields, field{in.name, in.tag, slices.Concat(f.Index, in.index)})
-			}
-		case f.IsExported():
-			fields = append(fields, field{f.Name, tag, f.Index})
-		}
-	}
-	if len(fields) == 0 {
-		return nil, fmt.Errorf("%s has no exported fields", t)
-	}
-	return fields, nil
-}
-
-func (f field) matches(column string) bool {
-	if f.tag != "" {
-		return f.tag == column
-	}
-	return strings.EqualFold(strings.ReplaceAll(f.name, "_", ""), strings.ReplaceAll(column, "_", ""))
-}
 
 // decoder fills records from values in text form.
 type decoder struct {
-	fields []field
+	fields []dbfield.Field
 	types  *pgtype.Map
 	plans  []scanPlan
 }
@@ -67,7 +28,7 @@ type scanPlan struct {
 	oid uint32
 }
 
-func newDecoder(fields []field) *decoder {
+func newDecoder(fields []dbfield.Field) *decoder {
 	return &decoder{fields, newTypeMap(), make([]scanPlan, len(fields))}
 }
 
@@ -77,15 +38,15 @@ func (d *decoder) decode(record reflect.Value, columns []column, values [][]byte
 		if skipNulls && values[i] == nil {
 			continue
 		}
-		target, plan := record.FieldByIndex(f.index).Addr().Interface(), &d.plans[i]
+		target, plan := record.FieldByIndex(f.Index).Addr().Interface(), &d.plans[i]
 		if oid := columns[i].Type; plan.oid != oid {
 			*plan = scanPlan{planScan(d.types, oid, target), oid}
 		}
 		if err := plan.Scan(values[i], target); err != nil {
 			if values[i] == nil {
-				return fmt.Errorf("column %s is NULL: make field %s a pointer", columns[i].quoted(), f.name)
+				return fmt.Errorf("column %s is NULL: make field %s a pointer", columns[i].quoted(), f.Name)
 			}
-			return fmt.Errorf("column %s, field %s: %w", columns[i].quoted(), f.name, err)
+			return fmt.Errorf("column %s, field %s: %w", columns[i].quoted(), f.Name, err)
 		}
 	}
 	return nil
@@ -93,7 +54,7 @@ func (d *decoder) decode(record reflect.Value, columns []column, values [][]byte
 
 // encoder produces the text form of the fields that a sink writes.
 type encoder struct {
-	fields  []field
+	fields  []dbfield.Field
 	columns []column
 	types   *pgtype.Map
 	plain   []bool // see writtenByKind
@@ -102,13 +63,13 @@ type encoder struct {
 func (t *table) newEncoder() *encoder { return newEncoder(t.config.record, t.config.fields, t.mapped) }
 
 // newEncoder leaves out generated columns, which cannot be written.
-func newEncoder(record reflect.Type, fields []field, columns []column) *encoder {
+func newEncoder(record reflect.Type, fields []dbfield.Field, columns []column) *encoder {
 	e := &encoder{types: newTypeMap()}
 	for i, f := range fields {
 		if columns[i].Generated {
 			continue
 		}
-		t := record.FieldByIndex(f.index).Type
+		t := record.FieldByIndex(f.Index).Type
 		if t.Kind() == reflect.Pointer {
 			t = t.Elem()
 		}
@@ -122,7 +83,7 @@ var errNotText = errors.New("PostgreSQL cannot store text with NUL bytes or inva
 
 // append appends the value of column i to dst, which must not be nil. It returns nil for NULL.
 func (e *encoder) append(dst []byte, record reflect.Value, i int) ([]byte, error) {
-	out, err := e.appendValue(dst, record.FieldByIndex(e.fields[i].index), i)
+	out, err := e.appendValue(dst, record.FieldByIndex(e.fields[i].Index), i)
 	if err == nil && out != nil && (bytes.IndexByte(out[len(dst):], 0) >= 0 || !utf8.Valid(out[len(dst):])) {
 		err = errNotText
 	}
@@ -133,8 +94,8 @@ func (e *encoder) append(dst []byte, record reflect.Value, i int) ([]byte, error
 }
 
 func (e *encoder) failedAt(i int, err error) error {
-	if f := e.fields[i]; f.name != f.tag { // those of a Relation are named by their columns
-		return fmt.Errorf("field %s, column %s: %w", f.name, e.columns[i].quoted(), err)
+	if f := e.fields[i]; f.Name != f.Tag { // those of a Relation are named by their columns
+		return fmt.Errorf("field %s, column %s: %w", f.Name, e.columns[i].quoted(), err)
 	}
 	return fmt.Errorf("column %s: %w", e.columns[i].quoted(), err)
 }

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"regexp"
 	"strings"
+
+	"github.com/flink-go/flink-go/internal/client/dbfield"
 )
 
 // The options of each source and sink.
@@ -31,7 +33,7 @@ type config struct {
 	tables []*config
 	table  string
 	record reflect.Type
-	fields []field
+	fields []dbfield.Field
 	place  int    // of the table's field in the struct of a database
 	reader string // see Captured
 
@@ -65,7 +67,7 @@ func newConfig[O ~func(*config)](record reflect.Type, dsn, table string, options
 	c := &config{dsn: dsn, table: table, record: record, retries: defaultRetries}
 	c.tables = []*config{c}
 	var err error
-	if c.fields, err = fieldsOf(record); err != nil {
+	if c.fields, err = dbfield.Of(record); err != nil {
 		c.fault("%v", err)
 	}
 	if strings.Contains(table, "://") || strings.Contains(table, "password=") {

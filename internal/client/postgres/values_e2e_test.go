@@ -19,6 +19,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/collection"
 	"github.com/flink-go/flink-go/internal/client/connectortest"
+	"github.com/flink-go/flink-go/internal/client/dbfield"
 )
 
 // The String methods of these types are for people.
@@ -226,7 +227,7 @@ func TestValuesThatAFieldCannotHoldAreErrors(t *testing.T) {
 		result := conn.PgConn().ExecParams(t.Context(), "SELECT "+expression, nil, nil, nil, nil).Read()
 		must(t, result.Err)
 		record := reflect.New(reflect.StructOf([]reflect.StructField{{Name: "V", Type: reflect.TypeOf(field)}})).Elem()
-		fields, err := fieldsOf(record.Type())
+		fields, err := dbfield.Of(record.Type())
 		must(t, err)
 		var columns []column
 		for _, f := range result.FieldDescriptions {

@@ -15,10 +15,11 @@
 //	datagentable   the connectors datagen and faker
 //	filetable      the connector filesystem
 //	icebergtable   the connector iceberg, and the catalog of that type
+//	jdbctable      the connector jdbc, without its dialects
 //	kafkatable     the connectors kafka and upsert-kafka
 //	mysqltable     the connector mysql-cdc, and jdbc for MySQL and MariaDB
 //	nettytable     the connector netty
-//	pgtable        the connectors jdbc and postgres-cdc
+//	pgtable        the connector postgres-cdc, and jdbc for PostgreSQL
 //	printtable     the connectors print and blackhole
 //	parquetcolumn  columns of Parquet files, for two of them
 //	builtin        links all those connectors

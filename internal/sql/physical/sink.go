@@ -153,10 +153,20 @@ func (p *planner) withoutReplays(o Output, rows *Node) *Node {
 func (p *planner) sink(o Output) *Node {
 	rows := p.changes(o)
 	p.keepRunning(o, rows)
+	if o.Sink.GetsDeletions != nil && o.Plan.Updating {
+		o.Sink.GetsDeletions(comesFromKeyedState(rows))
+	}
 	for _, enforcer := range p.Constraints.Enforcers(o.Table) {
 		rows = chain(rows, o.Plan, enforcer)
 	}
 	uid := p.uids.SinkUID(o.Table)
 	target := identity.Target{Table: o.Table, UID: uid, Served: o.Sink.Snapshots != nil}
 	return &Node{Op: Sink{o, uid, p.identities.EndStatement(o.Plan, target)}, Inputs: []*Node{rows}, Rows: o.Plan}
+}
+
+func comesFromKeyedState(n *Node) bool {
+	if op, ok := n.Op.(Keyed); ok && op.Variant != identity.Relay {
+		return true
+	}
+	return slices.ContainsFunc(n.Inputs, comesFromKeyedState)
 }

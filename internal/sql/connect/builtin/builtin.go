@@ -6,6 +6,7 @@ import (
 	_ "github.com/flink-go/flink-go/internal/sql/connect/filetable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/icebergtable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/kafkatable"
+	_ "github.com/flink-go/flink-go/internal/sql/connect/mysqltable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/nettytable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/pgtable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/printtable"

@@ -81,7 +81,7 @@ func Read(o *option.Values, prefixes ...string) *Settings {
 	t := &Settings{
 		trusted: store("truststore.", "certificates"), own: store("keystore.", "certificate.chain", "key"),
 		keyPassword: o.Secret(key("key.password")), anyHost: o.Choice(key("endpoint.identification.algorithm")) == "",
-		versions: option.ReadParsed(o, key("enabled.protocols"), "a list with TLSv1.2 or TLSv1.3", parseTLSVersions),
+		versions: option.ReadParsed(o, key("enabled.protocols"), "a list with TLSv1.2 or TLSv1.3", ParseVersions),
 	}
 	names := option.SplitList(o.Text(key("cipher.suites")), ",")
 	if len(names) == 0 {
@@ -100,7 +100,8 @@ func Read(o *option.Values, prefixes ...string) *Settings {
 	return t
 }
 
-func parseTLSVersions(list string) (versions []uint16, ok bool) {
+// ParseVersions returns the secure ones in a list of Java's names for the versions of TLS.
+func ParseVersions(list string) (versions []uint16, ok bool) {
 	for _, name := range option.SplitList(list, ",") {
 		if v, ok := map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}[name]; ok {
 			versions = append(versions, v)

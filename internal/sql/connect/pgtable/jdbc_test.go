@@ -30,7 +30,7 @@ func TestPostgresOptions(t *testing.T) {
 		connecttest.JDBCTable + "h/?options=-c+statement_timeout=5min": "statement_timeout in 'options' has no effect",
 		connecttest.JDBCTable + "h/?sslmode=verify-ca":                 "any public CA",
 		connecttest.JDBCTable + "h/d;password=x":                       "parameters after a ?",
-		"connector=jdbc table-name=t url=jdbc:mysql://h/d":             "only PostgreSQL",
+		"connector=jdbc table-name=t url=jdbc:oracle://h/d":            "only PostgreSQL, MySQL and MariaDB",
 		connecttest.JDBCTable + "h/?a=1":                               "the parameter 'a' in 'url' has no effect",
 		connecttest.JDBCTable + "h/?prepareThreshold=0": "the parameter 'prepareThreshold' in 'url' " +
 			"has no effect",

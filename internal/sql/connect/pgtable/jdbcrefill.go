@@ -11,6 +11,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/client/postgres"
 	"github.com/flink-go/flink-go/internal/sql/connect"
+	"github.com/flink-go/flink-go/internal/sql/connect/jdbctable"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
@@ -29,26 +30,17 @@ func (j *jdbc) Place() connect.Place {
 	}
 }
 
-func (*jdbc) History() (connect.History, error) {
-	return connect.History{What: "its current rows", Missing: connect.NothingMissing, Exact: true}, nil
-}
-
 func (j *jdbc) Target() connect.Target {
 	r, _ := j.relation(nil)
 	return connect.Target{HasRows: postgres.TargetOf(r).HasRows, Present: j.present, KeyHazard: j.keyHazard}
 }
 
 func (j *jdbc) present(string) (stream.Source[vector.Batch], error) {
-	if len(j.Omitted) > 0 {
-		return stream.Source[vector.Batch]{}, fmt.Errorf("the INSERT leaves out column `%s`, so the rows are not its "+
-			"own: declare a table with only the columns that it writes", j.Omitted[0])
+	fields, err := jdbctable.Compared(j.Table)
+	if err != nil {
+		return stream.Source[vector.Batch]{}, err
 	}
-	r, fields := j.relation(j.AllColumns())
-	for i := range fields {
-		if t := &fields[i].Type; t.IsTimestamp() || t.Kind == types.Time {
-			t.Precision = 6
-		}
-	}
+	r, _ := j.relation(j.AllColumns())
 	return postgres.TableBatches(r, func() postgres.BatchDecoder[vector.Batch] {
 		return &presentRows{changeDecoder{
 			rowParser: rowParser{pgText{zone: j.Zone}, fields}, table: &cdc{database: j.database},
@@ -81,8 +73,7 @@ func (d *presentRows) Add(r *postgres.TextRow) (full bool, err error) {
 		}
 		exact := err == nil && (text == nil || d.keepsAll(&f.Type, x, string(text), r.Types[i]))
 		if isKey && (!exact || x.Null) {
-			return false, stream.Permanent(fmt.Errorf("the key `%s` = %.100q does not fit the type %s, so the row "+
-				"could not be deleted: delete it, or write to a new table", f.Name, text, f.Type))
+			return false, jdbctable.UnfitKey(f, text)
 		}
 		err = nil
 		if !exact {
@@ -102,14 +93,8 @@ func (d *presentRows) keepsAll(t *types.Type, x vector.Value, text string, oid u
 	if t.Kind != types.Decimal && t.Kind != types.Float && !t.IsNested() {
 		return true
 	}
-	trimmed := func(number string) string {
-		if !strings.Contains(number, ".") || strings.ContainsAny(number, "eE") {
-			return number
-		}
-		return strings.TrimSuffix(strings.TrimRight(number, "0"), ".")
-	}
 	written, err := d.format(t, x, oid)
-	return err == nil && trimmed(written) == trimmed(text)
+	return err == nil && jdbctable.SameNumber(written, text)
 }
 
 func (j *jdbc) keyHazard(ctx context.Context) (string, error) {

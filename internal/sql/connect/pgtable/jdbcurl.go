@@ -5,8 +5,6 @@ import (
 	"crypto/tls"
 	"maps"
 	"math"
-	"net"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/flink-go/flink-go/internal/format/keystore"
 	"github.com/flink-go/flink-go/internal/sql/connect"
+	"github.com/flink-go/flink-go/internal/sql/connect/jdbctable"
 	"github.com/flink-go/flink-go/internal/sql/connect/option"
 	"github.com/flink-go/flink-go/internal/sys/fileaccess"
 )
@@ -157,41 +156,20 @@ func (d *database) certificates() ([]tls.Certificate, error) {
 
 var plainPEMKey = regexp.MustCompile(`-----BEGIN (RSA |EC )?PRIVATE KEY-----`)
 
-// readURL never quotes the URL, which may have a password.
-func (d *database) readURL(o *option.Values) {
-	text := o.Text("url")
-	rest, ok := strings.CutPrefix(text, "jdbc:postgresql://")
-	rest, query, _ := strings.Cut(rest, "?")
-	servers, name, _ := strings.Cut(rest, "/")
-	name, err := url.QueryUnescape(name)
-	if text != "" && (!ok || err != nil || servers == "" || strings.ContainsAny(rest, "@;=&")) {
-		o.Failf("url", "only PostgreSQL is supported: write 'url' as jdbc:postgresql://HOST:5432/DATABASE, "+
-			"with any parameters after a ?")
-		return
-	}
+func (d *database) readURL(o *option.Values, url jdbctable.URL) {
 	var hosts, ports []string
-	for _, server := range option.SplitList(servers, ",") {
-		host, port, err := net.SplitHostPort(server)
-		if err != nil {
-			host, port = strings.Trim(server, "[]"), "5432"
-		}
-		hosts, ports = append(hosts, host), append(ports, port)
+	for _, server := range url.Servers {
+		hosts, ports = append(hosts, server.Host), append(ports, cmp.Or(server.Port, "5432"))
 	}
-	d.settings = map[string]string{"host": strings.Join(hosts, ","), "port": strings.Join(ports, ","), "dbname": name}
-	parameters := map[string]string{}
-	for _, parameter := range option.SplitList(query, "&") {
-		key, value, _ := strings.Cut(parameter, "=")
-		if value, err = url.QueryUnescape(value); err != nil {
-			o.Failf("url", "a parameter in 'url' has a %% that is no escape: write it as %%25")
-		}
+	d.settings = map[string]string{
+		"host": strings.Join(hosts, ","), "port": strings.Join(ports, ","), "dbname": url.Database,
+	}
+	for key, value := range url.Parameters {
 		if strings.EqualFold(key, "ssl") {
-			value = strconv.FormatBool(!strings.EqualFold(value, "false"))
-		}
-		if value != "" {
-			parameters[key] = value
+			url.Parameters[key] = strconv.FormatBool(!strings.EqualFold(value, "false"))
 		}
 	}
-	d.readParameters(o.Within("url", jdbcParameters, parameters))
+	d.readParameters(url.Within(o, jdbcParameters))
 }
 
 // sessionAttributes are libpq's names for the values of targetServerType.

@@ -1,7 +1,6 @@
 package pgtable
 
 import (
-	"math"
 	"slices"
 	"strings"
 
@@ -9,16 +8,6 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/connect/option"
-)
-
-var vectorSearchOptions = option.Declare("Vector search",
-	"For [VECTOR_SEARCH](ml.md#vectors). Flink has none of these.",
-	option.Choice("vector-search.metric", "cosine", "How vectors are compared. An index serves one metric",
-		"cosine", "inner-product", "euclidean", "manhattan"),
-	option.Integer("vector-search.ef-search", "", 1, connect.MaxNeighbors,
-		"The candidates of an HNSW index, by default `hnsw.ef_search`, and at least `TOP_K`"),
-	option.Integer("vector-search.probes", "", 1, math.MaxInt16+1,
-		"The lists of an IVFFlat index that are searched, by default `ivfflat.probes`"),
 )
 
 func readVectorSearch(t *connect.Table, o *option.Values) postgres.Search {
@@ -34,8 +23,8 @@ func (j *jdbc) neighbors() (*connect.Lookup, error) {
 	if i := slices.IndexFunc(j.Columns, func(c connect.Column) bool { return c.Metadata == connect.Score }); i >= 0 {
 		fields = append(fields, codec.Field{Name: connect.Score, Type: j.Columns[i].Type})
 	}
-	return &connect.Lookup{Cache: j.cache, Open: func(keys []connect.Column) connect.Fetcher {
-		lookup := postgres.NewLookup(r, []string{j.Search.Column}, j.retries)
+	return &connect.Lookup{Cache: j.Cache, Open: func(keys []connect.Column) connect.Fetcher {
+		lookup := postgres.NewLookup(r, []string{j.Search.Column}, j.LookupRetries)
 		postgres.SearchNeighbors(lookup, j.search)
 		return &rowFetcher{lookup, rowParser{pgText{zone: j.Zone}, fields}, keys}
 	}}, err

@@ -1,0 +1,250 @@
+package mysql
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/flink-go/flink-go/api/stream"
+)
+
+// A chunk of rows or edits is passed on when it reaches one of these sizes.
+const (
+	chunkRows  = 1024
+	chunkBytes = 1 << 20
+)
+
+const splitsPerSubtask = 4
+
+// Decoder gathers rows in records of type T, such as batches of columns.
+type Decoder[T any] interface {
+	// Add adds a row, which it borrows, or nothing if it fails. It reports whether the record is full. An error follows
+	// the error policy, unless it is stream.Permanent.
+	Add(columns []Column, values [][]byte) (full bool, err error)
+	// Take sets *v to the record and begins the next, or returns false if it is empty.
+	Take(v *T) bool
+}
+
+// keyRange is the data of a split and, with a later After, its position. It is a stored format.
+type keyRange struct {
+	Key     string   `json:"key"` // the columns that the bounds refer to
+	After   [][]byte `json:"after,omitempty"`
+	UpTo    [][]byte `json:"upTo,omitempty"`
+	Empty   bool     `json:"empty,omitempty"`
+	Started bool     `json:"started,omitempty"`
+}
+
+// Scan reads a table or view once, in ranges of its key. Without a key, it cannot resume from the middle.
+func Scan[T any](r *Relation, newDecoder func() Decoder[T]) stream.Source[T] {
+	return stream.Source[T]{
+		Name: "MySQL " + r.Table, Bounded: true, Faults: r.faults,
+		Enumerate: func(rt *stream.RuntimeContext, found func(...stream.Split)) error {
+			splits, err := r.split(rt)
+			if err == nil {
+				found(splits...)
+			}
+			return r.failed(err)
+		},
+		OpenSplit: func(rt *stream.RuntimeContext, split stream.Split) (stream.Reader[T], error) {
+			s, state := &scanner[T]{relation: r, decoder: newDecoder()}, split.Position
+			if state == nil {
+				state = split.Data
+			}
+			if err := json.Unmarshal(state, &s.rest); err != nil {
+				return nil, r.failed(refusal("the restored state is not that of a table source: %w", err))
+			}
+			if s.rest.Key == "" && (s.rest.Started || rt.Checkpointing() && r.record != nil) {
+				return nil, r.failed(refusal("it has no primary key, so reading cannot resume from a checkpoint: " +
+					"add a key, or run the job without checkpoints and savepoints"))
+			}
+			s.start(rt)
+			return s, nil
+		},
+	}
+}
+
+// filter returns the condition for the rows of a scan.
+func (r *Relation) filter(t *Table) (string, error) {
+	if r.Between == nil {
+		return "(" + cmp.Or(r.where, "TRUE") + "\n)", nil
+	}
+	_, err := t.indexes([]string{r.Between.Column})
+	return fmt.Sprintf("%s BETWEEN %d AND %d", QuoteName(r.Between.Column), r.Between.Lower, r.Between.Upper), err
+}
+
+// split always returns the same IDs, so that the runtime drops all of a repeated discovery, whose bounds would differ.
+// The server finds the bounds, because only it knows how its keys sort.
+func (r *Relation) split(rt *stream.RuntimeContext) ([]stream.Split, error) {
+	ctx := rt.Context()
+	d, err := r.open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	filter, err := r.filter(d.Table)
+	if err != nil {
+		return nil, err
+	}
+	if r.Between != nil && d.Columns[d.Index(r.Between.Column)].Nullable {
+		rt.Log().Warn("rows whose partition column is NULL are within no bounds, and are left out",
+			"table", r.Table, "column", r.Between.Column)
+	}
+	key, from, rows := d.at(d.Key), " FROM "+d.Quoted()+" WHERE "+filter, 0
+	if len(key) > 0 && rt.Parallelism() > 1 {
+		err = d.query(ctx, "SELECT COUNT(*)"+from, r.args, func(values [][]byte) (err error) {
+			rows, err = strconv.Atoi(string(values[0]))
+			return err
+		})
+	}
+	splits, next := make([]stream.Split, rt.Parallelism()*splitsPerSubtask), keyRange{Key: list(key, (*Column).Quoted)}
+	for i := 0; i < len(splits) && err == nil; i++ {
+		if rows >= len(splits) && i < len(splits)-1 && !next.Empty {
+			err = d.query(ctx, fmt.Sprintf("SELECT %s%s AND %s ORDER BY %s LIMIT %d, 1", list(key, (*Column).Ordered),
+				from, d.Range(next.After, nil), next.Key, rows/len(splits)-1), r.args, func(values [][]byte) error {
+				next.UpTo = cloneValues(values)
+				return nil
+			})
+		}
+		splits[i].ID = strconv.Itoa(i)
+		splits[i].Data, _ = json.Marshal(next) // which cannot fail
+		next = keyRange{Key: next.Key, After: next.UpTo, Empty: next.UpTo == nil}
+	}
+	return splits, err
+}
+
+func cloneValues(values [][]byte) [][]byte {
+	size := 0
+	for _, v := range values {
+		size += len(v)
+	}
+	all, clone := make([]byte, 0, size), slices.Clone(values)
+	for i, v := range values {
+		if v != nil {
+			all = append(all, v...)
+			clone[i] = slices.Clip(all[len(all)-len(v):])
+		}
+	}
+	return clone
+}
+
+// scanner reads one split. Its goroutine talks to the server, so that the task never waits for that.
+type scanner[T any] struct {
+	relation *Relation
+	decoder  Decoder[T]
+	rest     keyRange
+	rows     [][][]byte // each has the values of the columns, and then those of the key
+
+	chunks  chan [][][]byte // closed when the goroutine ends
+	stop    func()
+	columns []Column // set before the first chunk
+	err     error    // set before the end
+}
+
+func (s *scanner[T]) start(rt *stream.RuntimeContext) {
+	ctx, stop := context.WithCancel(rt.Context())
+	s.chunks, s.stop = make(chan [][][]byte, 2), stop
+	wake := func() { rt.Run(func() {}) }
+	go func(keys keyRange) {
+		defer wake()
+		defer close(s.chunks)
+		s.err = s.relation.failed(s.fetch(ctx, keys, func(chunk [][][]byte) error {
+			s.chunks <- chunk
+			wake()
+			return ctx.Err()
+		}))
+	}(s.rest)
+}
+
+func (s *scanner[T]) fetch(ctx context.Context, keys keyRange, emit func([][][]byte) error) error {
+	if keys.Empty {
+		return nil
+	}
+	d, err := s.relation.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	key := d.at(d.Key)
+	if now := list(key, (*Column).Quoted); now != keys.Key {
+		return refusal("its key has changed from (%s) to (%s): start the job without state", keys.Key, now)
+	}
+	filter, err := s.relation.filter(d.Table)
+	if err != nil {
+		return err
+	}
+	selected, order := cmp.Or(list(d.mapped, d.selected), "NULL"), ""
+	if len(key) > 0 {
+		selected, order = selected+", "+list(key, (*Column).Ordered), " ORDER BY "+keys.Key
+	}
+	s.columns = d.mapped
+	var chunk [][][]byte
+	size := 0
+	err = d.query(ctx, "SELECT "+selected+" FROM "+d.Quoted()+" WHERE "+filter+" AND "+d.Range(keys.After, keys.UpTo)+
+		order, s.relation.args, func(values [][]byte) (err error) {
+		for _, v := range values {
+			size += len(v)
+		}
+		if chunk = append(chunk, cloneValues(values)); len(chunk) == chunkRows || size >= chunkBytes {
+			err, chunk, size = emit(chunk), nil, 0
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return emit(chunk)
+}
+
+// Next implements stream.Reader. A bad row waits until those before it are emitted.
+func (s *scanner[T]) Next(v *T) (int64, stream.Status, error) {
+	for len(s.rows) == 0 {
+		var open bool
+		select {
+		case s.rows, open = <-s.chunks:
+			if !open {
+				return 0, stream.End, s.err
+			}
+		default:
+			return 0, stream.Waiting, nil
+		}
+	}
+	var err error
+	n, width := 0, len(s.columns)
+	for full := false; n < len(s.rows) && !full; n++ {
+		if full, err = s.decoder.Add(s.columns, s.rows[n][:width]); err != nil {
+			break
+		}
+	}
+	if s.decoder.Take(v) {
+		s.pass(n)
+		return stream.NoTimestamp, stream.Record, nil
+	}
+	values := s.rows[0][:width]
+	if s.pass(1); stream.IsPermanent(err) {
+		return 0, stream.Record, s.relation.failed(err)
+	}
+	if s.rest.Key != "" {
+		err = fmt.Errorf("row (%s) = (%.200s): %w", s.rest.Key, bytes.Join(s.rest.After, []byte(", ")), err)
+	}
+	return 0, stream.Record, &stream.BadRecord{Raw: bytes.Join(values, []byte("\t")), Err: s.relation.failed(err)}
+}
+
+// pass moves the position past n rows. A row without columns has one NULL in their place.
+func (s *scanner[T]) pass(n int) {
+	s.rest.After, s.rest.Started, s.rows = s.rows[n-1][max(len(s.columns), 1):], true, s.rows[n:]
+}
+
+// Position implements stream.Positioner.
+func (s *scanner[T]) Position() ([]byte, error) { return json.Marshal(s.rest) }
+
+// Close implements stream.Reader.
+func (s *scanner[T]) Close() error {
+	s.stop()
+	for range s.chunks {
+	}
+	return nil
+}
