@@ -21,6 +21,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/flink-go/flink-go/internal/testkit/mysqltest"
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/test/chaos/machine"
 	"github.com/flink-go/flink-go/test/kafka/server"
@@ -34,6 +35,7 @@ type servers struct {
 
 func newServers(t *testing.T) servers {
 	t.Helper()
+	t.Cleanup(mysqltest.StopShared)
 	var kafka server.Server
 	t.Cleanup(func() { must(t, kafka.Stop()) })
 	ports, err := machine.FreePorts(1)
@@ -331,6 +333,15 @@ var routes = map[string]route{
 	},
 	"scan": {
 		source: fromFiles, sink: toUpsertKafka, more: prices, avoids: []string{rescaled},
+		query: "SELECT sales.id AS k, price AS v FROM sales JOIN prices ON sales.id = prices.id",
+	},
+	"lookup_in_mysql": {
+		source: fromFiles, sink: toMySQL("mariadb"), more: pricesInMySQL,
+		query: "SELECT CAST(shop AS STRING) AS k, SUM(price) AS v FROM sales JOIN prices" + lookedUp + " GROUP BY shop",
+		like:  "SELECT shop, SUM(id * id) FROM sales WHERE id < 10 GROUP BY shop",
+	},
+	"scan_of_mysql": {
+		source: fromFiles, sink: toMySQL("8.4"), more: pricesInMySQL, avoids: []string{rescaled},
 		query: "SELECT sales.id AS k, price AS v FROM sales JOIN prices ON sales.id = prices.id",
 	},
 	"other_key": {source: fromUpserts, sink: toJDBC, query: "SELECT k + 1 AS k, v FROM (" + perShop + ")"},

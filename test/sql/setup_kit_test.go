@@ -4,6 +4,7 @@ package sql
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -24,12 +25,13 @@ type fixture struct {
 	needs []string
 }
 
-// fixtures has one for each registered connector.
+// fixtures has one for each registered connector, and further ones under its name with _ and that of a dialect.
 var fixtures = map[string]fixture{
 	"filesystem":   {source: fromFiles, sink: toFiles, appends: true},
 	"kafka":        {source: fromEvents, sink: toKafkaExactlyOnce, appends: true},
 	"upsert-kafka": {source: fromUpserts, sink: toUpsertKafka},
 	"jdbc":         {source: fromScan, sink: toJDBC, needs: []string{unchained}},
+	"jdbc_mysql":   {source: fromMySQLScan, sink: toMySQL("8.4"), needs: []string{unchained}},
 	"postgres-cdc": {source: fromCapture},
 	"netty":        {source: fromTopic, sink: toTopic, needs: []string{chained}},
 	"datagen":      {source: fromZeros("datagen", "'fields.n.min' = '0', 'fields.n.max' = '0'"), noRefill: "no history"},
@@ -64,7 +66,9 @@ func toFiles(t *trial) (string, func() []string) {
 }
 
 func kitWorkloads() (all []*workload) {
-	for _, name := range connect.Names() {
+	names := slices.AppendSeq(connect.Names(), maps.Keys(fixtures))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
 		all = append(all, &workload{
 			name: name, slots: 3, run: func(t *trial) { runKit(t, name) },
 			fits: func(s setup) bool {
@@ -107,6 +111,7 @@ func runKit(t *trial, connector string) {
 	if !ok {
 		t.Fatalf("the connector %s needs an entry in fixtures", connector)
 	}
+	connector, _, _ = strings.Cut(connector, "_")
 	from, to := f.source, f.sink
 	if from == nil {
 		from = fromFiles

@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/internal/testkit/programs"
 	"github.com/flink-go/flink-go/internal/testkit/release"
@@ -141,7 +140,7 @@ func TestSetups(t *testing.T) {
 	s := newSuite(t)
 	p := newProgram(*setupSeed, s.setups, allFeatures(t), []family{
 		{name: "edits", workloads: editWorkloads(), sample: 20, meetsAllPairs: true},
-		{name: "kit", workloads: kitWorkloads(), sample: len(connect.Names())},
+		{name: "kit", workloads: kitWorkloads(), sample: len(kitWorkloads())},
 		{name: "partitions", workloads: partitionWorkloads(), sample: 2},
 		{name: "outages", workloads: []*workload{modelOutage}, sample: 1},
 		{name: "connectors", workloads: connectorWorkloads(), sample: len(routes)},

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -100,7 +101,11 @@ func TestEveryMySQLTypeIsReadWrittenAndAKey(t *testing.T) {
 			"+I 3", "+I 3")
 
 		// Each value finds its own row, and deletes it when a count of 1 becomes 2.
+		source += "SET 'parallelism.default' = '1';"
 		for _, c := range mysqlTypes[:len(mysqlTypes)-4] {
+			if !prereq.Long() && !slices.Contains([]string{"u64", "f", "latin", "padded", "instant", "zero"}, c[0]) {
+				continue
+			}
 			db.Exec(fmt.Sprintf("CREATE TABLE key_%s (k %s, n INT, UNIQUE (k))", c[0], c[1]))
 			run(t, source+fmt.Sprintf(`CREATE TABLE b (k %s PRIMARY KEY NOT ENFORCED, n BIGINT) %s
 				CREATE VIEW p AS SELECT id, %[3]s AS k, PROCTIME() AS pt FROM a;
@@ -108,8 +113,7 @@ func TestEveryMySQLTypeIsReadWrittenAndAKey(t *testing.T) {
 					JOIN v FOR SYSTEM_TIME AS OF pt ON k = v.%[3]s;
 				INSERT INTO b SELECT k, 1 FROM p WHERE id < 3`, c[2], db.jdbc("key_"+c[0]), c[0]), "+I 1,1,1", "+I 2,2,2")
 			db.Want("SELECT COUNT(*) FROM key_"+c[0], "2")
-			run(t, source+fmt.Sprintf(`SET 'parallelism.default' = '1';
-				CREATE TABLE b (k %s PRIMARY KEY NOT ENFORCED, n BIGINT) %s
+			run(t, source+fmt.Sprintf(`CREATE TABLE b (k %s PRIMARY KEY NOT ENFORCED, n BIGINT) %s
 				INSERT INTO b SELECT k, COUNT(*) FROM (SELECT %s AS k FROM a WHERE id < 3 UNION ALL
 					SELECT %[3]s FROM v WHERE id = 1) GROUP BY k HAVING COUNT(*) = 1`, c[2], db.jdbc("key_"+c[0]), c[0]))
 			db.Want(fmt.Sprintf("SELECT id FROM key_%s JOIN a ON k = %[1]s", c[0]), "2")
@@ -215,7 +219,7 @@ func TestMySQLRejectsWhatDoesNotFit(t *testing.T) {
 	withEachMySQL(t, `CREATE TABLE users (id INT PRIMARY KEY, email VARCHAR(5) CHARACTER SET latin1 UNIQUE,
 			age TINYINT UNSIGNED CHECK (age <> 13), created DATETIME DEFAULT NOW(), seen TIMESTAMP NULL);
 		CREATE TABLE heap (id INT AUTO_INCREMENT PRIMARY KEY, email VARCHAR(5)) ENGINE = MyISAM;
-		CREATE TABLE letters (reason TEXT)`, func(t *testing.T, db mysqlDatabase) {
+		CREATE TABLE letters (error TEXT)`, func(t *testing.T, db mysqlDatabase) {
 		const columns = " (id INT, email STRING, age INT, seen TIMESTAMP(0), PRIMARY KEY (%s) NOT ENFORCED)"
 		users := "SET 'parallelism.default' = '1'; CREATE TABLE users" + fmt.Sprintf(columns, "id") +
 			db.jdbc("users?serverTimezone=GMT%2B8")
@@ -232,7 +236,7 @@ func TestMySQLRejectsWhatDoesNotFit(t *testing.T) {
 			wantError(t, users+insert("1,a,1\n"+row+"\n"), want)
 			all += row + "\n"
 		}
-		letters := "CREATE TABLE letters (reason STRING)" + db.jdbc("letters") +
+		letters := "CREATE TABLE letters (error STRING)" + db.jdbc("letters") +
 			"SET 'table.exec.dead-letter-table' = 'letters';"
 		run(t, users+letters+insert(all+"7,d,2\n1,e,3\n"))
 		db.Want("SELECT id, email, age, seen, ROUND(TIMESTAMPDIFF(MINUTE, NOW(), created) / 15) FROM users ORDER BY id",

@@ -149,7 +149,7 @@ func (t *Table) selected(c *Column) string {
 	if !t.isView() || c.Kind != Timestamp {
 		return c.Selected()
 	}
-	return fmt.Sprintf("IF(UNIX_TIMESTAMP(%s) = 0, '0000-00-00 00:00:00', "+
+	return fmt.Sprintf("IF(%s = 0, '0000-00-00 00:00:00', "+
 		"CAST('1970-01-01' + INTERVAL UNIX_TIMESTAMP(%[1]s) SECOND AS DATETIME(%d)))", c.Quoted(), c.Precision)
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/connectors/collection"
 	"github.com/flink-go/flink-go/formats/changelog"
 	"github.com/flink-go/flink-go/internal/client/mysql"
 	"github.com/flink-go/flink-go/internal/testkit/mysqltest"
@@ -45,7 +46,7 @@ func visit[T any](f func(*T) error) stream.Sink[T] {
 // drive opens a sink in a job, and lets a function use its writer.
 func drive[T any](t *testing.T, sink stream.Sink[T], use func(stream.Writer[T]) error) error {
 	return run(t, func(env *stream.Env) {
-		one := stream.FromSlice(env.Parallelism(1).RestartStrategy(stream.NoRestart()), []int{0})
+		one := stream.From(env.Parallelism(1).RestartStrategy(stream.NoRestart()), collection.Of(0))
 		stream.To(one, func(rt *stream.RuntimeContext) (stream.Writer[int], error) {
 			return visitor[int](func(*int) error {
 				w, err := sink(rt)
@@ -92,7 +93,7 @@ func TestStructsSurviveARoundTrip(t *testing.T) {
 	onEachServer(t, schema, func(t *testing.T, db *mysqltest.Database) {
 		var got []everything
 		must(t, run(t, func(env *stream.Env) {
-			stream.To(stream.FromSlice(env, want), mysql.Upsert[everything](db.DSN(), "a"))
+			stream.To(stream.From(env, collection.From(want)), mysql.Upsert[everything](db.DSN(), "a"))
 		}))
 		must(t, run(t, func(env *stream.Env) {
 			rows := mysql.ReadTable[everything](db.DSN(), "a", mysql.Where("paid_at = ? -- a comment", at))
@@ -120,7 +121,8 @@ func TestScanResumesAtItsKey(t *testing.T) {
 	onEachServer(t, schema, func(t *testing.T, db *mysqltest.Database) {
 		source, seen := mysql.ReadTable[pair](db.DSN(), "a"), map[string]int{}
 		must(t, run(t, func(env *stream.Env) {
-			stream.To(stream.FromSlice(env.Parallelism(2), []int{0}), func(rt *stream.RuntimeContext) (stream.Writer[int], error) {
+			one := stream.From(env.Parallelism(2), collection.Of(0))
+			stream.To(stream.Rebalance(one), func(rt *stream.RuntimeContext) (stream.Writer[int], error) {
 				var splits []stream.Split
 				var err error
 				if rt.SubtaskIndex() == 0 {
