@@ -103,7 +103,7 @@ func TestEveryMySQLTypeIsReadWrittenAndAKey(t *testing.T) {
 		// Each value finds its own row, and deletes it when a count of 1 becomes 2.
 		source += "SET 'parallelism.default' = '1';"
 		for _, c := range mysqlTypes[:len(mysqlTypes)-4] {
-			if !prereq.Long() && !slices.Contains([]string{"u64", "f", "latin", "padded", "instant", "zero"}, c[0]) {
+			if !prereq.Long() && !slices.Contains([]string{"u64", "f", "latin", "born", "instant", "zero"}, c[0]) {
 				continue
 			}
 			db.Exec(fmt.Sprintf("CREATE TABLE key_%s (k %s, n INT, UNIQUE (k))", c[0], c[1]))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Op is what a row does to a table.
@@ -151,9 +152,9 @@ func (c *Column) stored(text []byte) string {
 		return "NULL" // the server would take it for 0
 	case c.Kind == Integer && bytes.ContainsAny(text, ".eE"), c.Kind == Decimal:
 		return fmt.Sprintf("ROUND(%s, %d)", literal, c.Scale)
-	case c.Kind == Float || c.Kind == Date:
+	case c.Kind == Float, c.Kind == Date && len(text) > len(time.DateOnly):
 		return "CAST(" + literal + " AS " + c.Type + ")"
-	case c.Kind == DateTime || c.Kind == Timestamp:
+	case (c.Kind == DateTime || c.Kind == Timestamp) && len(text) > len(time.DateTime+".")+c.Precision:
 		return fmt.Sprintf("CAST(%s AS DATETIME(%d))", literal, c.Precision)
 	case c.Kind == Time || c.Type == "binary":
 		return fmt.Sprintf("CAST(%s AS %s(%d))", literal, c.Type, c.Precision)
