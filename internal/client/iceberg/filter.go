@@ -51,8 +51,7 @@ func columnSpan(f *DataFile, column ice.NestedField) span {
 	nulls, counted := f.Stats.Nulls[column.ID]
 	s := spanOf(column.Type, f.Stats.Lower[column.ID], f.Stats.Upper[column.ID], !counted || nulls > 0)
 	s.onlyNulls = counted && nulls > 0 && nulls == f.Stats.Values[column.ID]
-	// Bounds leave NaN out, and engines differ in where they sort it.
-	if nans, counted := f.Stats.NaNs[column.ID]; isFloat(column.Type) && (!counted || nans > 0) {
+	if nans, counted := f.Stats.NaNs[column.ID]; !hasBounds(column.Type, !counted || nans > 0) {
 		s.low, s.high = parquet.Value{}, parquet.Value{}
 	}
 	// The count of a column in a struct may leave out the rows whose struct is null.
@@ -60,7 +59,10 @@ func columnSpan(f *DataFile, column ice.NestedField) span {
 	return s
 }
 
-func isFloat(t ice.Type) bool { return t == ice.Float32Type{} || t == ice.Float64Type{} }
+// hasBounds tells whether stored bounds hold for all values. They leave NaN out, and Java orders UUIDs in two ways.
+func hasBounds(t ice.Type, mayHaveNaN bool) bool {
+	return t != ice.UUIDType{} && (!mayHaveNaN || t != ice.Float32Type{} && t != ice.Float64Type{})
+}
 
 // mayShareKeys tells whether statistics allow that an equality delete file matches a row of a data file.
 func (m *Metadata) mayShareKeys(deletes, data *DataFile) bool {
@@ -177,7 +179,7 @@ func (f *filter) admitsManifest(m ice.ManifestFile) bool {
 			continue
 		}
 		s := summaries[p.field]
-		if s.LowerBound != nil && s.UpperBound != nil && (!isFloat(p.typ) || s.ContainsNaN != nil && !*s.ContainsNaN) &&
+		if s.LowerBound != nil && s.UpperBound != nil && hasBounds(p.typ, s.ContainsNaN == nil || *s.ContainsNaN) &&
 			!p.meets(spanOf(p.typ, *s.LowerBound, *s.UpperBound, s.ContainsNull)) {
 			return false
 		}

@@ -34,7 +34,8 @@ type history struct {
 	ids      map[int64]bool
 	lastID   int64
 	equality bool // it has had equality deletes
-	evolved  bool // its schema has changed
+	// changedEntries says that a struct in a list or map has changed.
+	changedEntries bool
 }
 
 // Java and this package change generated tables in turns. All engines must then read the same rows.
@@ -219,12 +220,12 @@ func (h *history) change(equality, evolve bool) {
 }
 
 func (h *history) evolve() {
-	h.evolved = true
 	schema := h.table.Schema()
 	fields := slices.Collect(must(schema.FlatFields()))
 	slices.SortFunc(fields, func(a, b ice.NestedField) int { return a.ID - b.ID })
 	f := pick(h, fields[1:]...)
 	name, _ := schema.FindColumnName(f.ID)
+	h.changedEntries = h.changedEntries || strings.Contains(name, ".element") || strings.Contains(name, ".value")
 	wider := map[string]string{"int": "long", "float": "double", "decimal(9, 2)": "decimal(12,2)", "decimal(18, 0)": "decimal(25,0)"}
 	_, isStruct := f.Type.(*ice.StructType)
 	added := h.field(0)
@@ -445,10 +446,18 @@ func (h *history) check() {
 			h.checkCondition(records, i)
 		}
 	}
-	icebergtest.Equal(h.t, "DuckDB", h.DuckDB(h.t, h.name), ours)
-	if !h.equality {
+	// DuckDB fails on equality deletes in a partition with NULL. PyIceberg has no equality deletes, and loses the values
+	// of a struct in a list or map once it has changed.
+	if !h.equality || !slices.ContainsFunc(h.plan(), inNullPartition) {
+		icebergtest.Equal(h.t, "DuckDB", h.DuckDB(h.t, h.name), ours)
+	}
+	if !h.equality && !h.changedEntries {
 		icebergtest.Equal(h.t, "PyIceberg", h.PyIceberg(h.t, h.name), ours)
 	}
+}
+
+func inNullPartition(task iceberg.Task) bool {
+	return slices.ContainsFunc(task.File.Partition, func(value []byte) bool { return value == nil })
 }
 
 // order compares two values of goType. It is not ok for NULL and NaN.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strconv"
 	"sync"
@@ -242,13 +243,20 @@ func (s *subtask) Close() error {
 	return nil
 }
 
-func (s *subtask) open(from stream.Split) (f *File, row int64, err error) {
-	var data split
+func decodeSplit(from stream.Split) (data split, row int64, err error) {
 	if err = json.Unmarshal(from.Data, &data); err == nil && from.Position != nil {
 		row, err = strconv.ParseInt(string(from.Position), 10, 64)
 	}
 	if err != nil || data.Version != progressVersion {
-		return nil, 0, stream.Permanent(fmt.Errorf("split %s is not one of an Iceberg source of this version", from.ID))
+		err = stream.Permanent(fmt.Errorf("split %s is not one of an Iceberg source of this version", from.ID))
+	}
+	return data, row, err
+}
+
+func (s *subtask) open(from stream.Split) (f *File, row int64, err error) {
+	data, row, err := decodeSplit(from)
+	if err != nil {
+		return nil, 0, err
 	}
 	ctx, t := s.ctx.Context(), s.table
 	if t == nil {
@@ -267,7 +275,10 @@ func (s *subtask) open(from stream.Split) (f *File, row int64, err error) {
 	if t.UUID != data.UUID || schema == nil {
 		return nil, 0, t.refusal("it is another table than the one that the job has read so far: start the job without state")
 	}
-	f, err = t.Open(ctx, &data.Task, schema)
+	if f, err = t.Open(ctx, &data.Task, schema); errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w; if snapshot %d has expired, keep snapshots for longer than the job needs to read them, "+
+			"and start it without state", err, data.Snapshot)
+	}
 	return f, row, err
 }
 

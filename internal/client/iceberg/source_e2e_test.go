@@ -145,7 +145,7 @@ func TestAppendsAreReadExactlyOnce(t *testing.T) {
 			}
 			return v.ID
 		})
-		perID := stream.Count(stream.KeyBy(ids, func(id int64) int64 { return id }))
+		perID := stream.Count(stream.KeyBy(ids, func(id int64) int64 { return id })).UID("count")
 		stream.To(stream.Filter(perID, func(c stream.Pair[int64, int64]) bool {
 			if c.Value > 1 {
 				t.Errorf("ID %d was read %d times", c.Key, c.Value)

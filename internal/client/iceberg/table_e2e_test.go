@@ -157,15 +157,12 @@ func TestFilesDoNotPileUp(t *testing.T) {
 		f.java("tag", op{"name": "first"})
 		tagged, retention := f.table.Head("").ID, iceberg.Retention{MaxAge: time.Minute, MinSnapshots: 2}
 		for id := range int64(30) {
-			c := f.deletion([]int64{id})
 			if task := f.plan()[0]; id%4 == 0 {
-				c = iceberg.Change{Add: []iceberg.DataFile{f.copyOf(task)}, Remove: []iceberg.DataFile{task.File}, Rewrite: true}
-				f.commit(c)
-				c = f.deletion([]int64{id})
+				f.commit(iceberg.Change{Add: []iceberg.DataFile{f.copyOf(task)}, Remove: []iceberg.DataFile{task.File}})
 			}
-			f.commit(c)
+			f.deleteIDs([]int64{id})
 			f.table = must(f.table.Expire(f.ctx, time.Now().Add(time.Hour), retention, nil))
-			if files := f.storedFiles(); len(files) > 26 || len(f.table.Snapshots) > 3 {
+			if files := f.storedFiles(); len(files) > 24 || len(f.table.Snapshots) > 3 {
 				t.Fatalf("after %d commits, %d snapshots have these files: %q", id, len(f.table.Snapshots), files)
 			}
 		}
@@ -218,7 +215,7 @@ func TestVendedKeysAreRenewed(t *testing.T) {
 	s := icebergtest.Start(t)
 	f := newFixture(t, iceberg.Definition{Schema: newItems(t, 2).table.Schema(), Location: s.S3Location()})
 	f.java("append", op{"rows": itemRows(0, 3)})
-	vend := func(secret func() string, end func() time.Time) *iceberg.Table {
+	vend := func(key func() string, end func() time.Time) *iceberg.Table {
 		return f.through(nil, func(r *http.Response) error {
 			if r.Request.Header.Get("X-Iceberg-Access-Delegation") == "" || strings.HasSuffix(r.Request.URL.Path, "config") {
 				return nil
@@ -227,9 +224,9 @@ func TestVendedKeysAreRenewed(t *testing.T) {
 			must(0, json.NewDecoder(r.Body).Decode(&answer))
 			answer["config"] = []byte(text(op{"s3.endpoint": s.S3, "s3.path-style-access": "true"}))
 			answer["storage-credentials"] = []byte(text([]op{
-				{"prefix": "s3", "config": op{"s3.access-key-id": "test", "s3.secret-access-key": "of another prefix"}},
+				{"prefix": "s3", "config": op{"s3.access-key-id": "other", "s3.secret-access-key": "other"}},
 				{"prefix": f.table.Location, "config": op{
-					"s3.access-key-id": "test", "s3.secret-access-key": secret(),
+					"s3.access-key-id": key(), "s3.secret-access-key": "testtest",
 					"s3.session-token-expires-at-ms": fmt.Sprint(end().UnixMilli()),
 				}},
 			}))
@@ -239,15 +236,15 @@ func TestVendedKeysAreRenewed(t *testing.T) {
 		})
 	}
 	var loads atomic.Int64
-	f.table = vend(func() string { return []string{"expired", "testtest"}[min(loads.Add(1)-1, 1)] },
+	f.table = vend(func() string { return []string{"expired", "test"}[min(loads.Add(1)-1, 1)] },
 		func() time.Time { return time.Now().Add(time.Duration(loads.Load()-1) * time.Hour) })
 	f.deleteIDs([]int64{0})
 	icebergtest.Equal(t, "this package", f.render(f.read()), icebergtest.Rows(t, itemRows(1, 3)...))
 	if loads.Load() != 3 { // and the commit
 		t.Errorf("the table was sent %d times", loads.Load())
 	}
-	wrong := vend(func() string { return "wrong-secret" }, func() time.Time { return time.Now().Add(time.Hour) })
-	if _, err := wrong.Plan(f.ctx, wrong.Head(""), nil, nil); !stream.IsRefused(err) || strings.Contains(err.Error(), "wrong-secret") {
+	wrong := vend(func() string { return "wrong" }, func() time.Time { return time.Now().Add(time.Hour) })
+	if _, err := wrong.Plan(f.ctx, wrong.Head(""), nil, nil); !stream.IsRefused(err) || strings.Contains(err.Error(), "testtest") {
 		t.Errorf("wrong keys give the error %v", err)
 	}
 }

@@ -75,4 +75,5 @@ for line in sys.stdin:
     try:
         print(json.dumps({"rows": answer(*json.loads(line))}, default=str), flush=True)
     except Exception:
-        print(json.dumps({"error": traceback.format_exc()}), flush=True)
+        database.cache_clear()  # DuckDB refuses all queries after some errors
+        print(json.dumps({"error": traceback.format_exc()[:2000]}), flush=True)

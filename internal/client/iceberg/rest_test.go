@@ -1,0 +1,156 @@
+package iceberg
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/flink-go/flink-go/api/stream"
+)
+
+// fakeCatalog issues tokens, and accepts only the latest.
+type fakeCatalog struct {
+	sync.Mutex
+	*httptest.Server
+	lifetime string // of tokens, in seconds
+	tokens   int
+	revoked  bool
+	commits  int
+	commit   func(http.ResponseWriter)
+}
+
+const minimalMetadata = `{"format-version":1,"table-uuid":"u","location":"/t","partition-spec":[],
+	"schema":{"type":"struct","fields":[{"id":1,"name":"a","type":"long","required":true}]}%s}`
+
+func newFakeCatalog(t *testing.T) *fakeCatalog {
+	c := &fakeCatalog{lifetime: "3600"}
+	c.Server = httptest.NewServer(c)
+	t.Cleanup(c.Close)
+	return c
+}
+
+func (c *fakeCatalog) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	c.Lock()
+	defer c.Unlock()
+	answer := func(status int, format string, args ...any) {
+		w.WriteHeader(status)
+		fmt.Fprintf(w, format, args...)
+	}
+	switch path := r.URL.EscapedPath(); {
+	case path == "/v1/oauth/tokens" && r.FormValue("client_id") == "id" && r.FormValue("client_secret") == "se:cret":
+		c.tokens, c.revoked = c.tokens+1, false
+		answer(200, `{"access_token":"token%d","expires_in":%s}`, c.tokens, c.lifetime)
+	case path == "/v1/oauth/tokens":
+		answer(400, `{"error":"invalid_client","error_description":"%s is wrong"}`, r.FormValue("client_secret"))
+	case c.revoked || r.Header.Get("Authorization") != fmt.Sprint("Bearer token", c.tokens):
+		answer(401, `{"error":{"message":"refused: %s"}}`, r.Header.Get("Authorization"))
+	case path == "/v1/config":
+		answer(200, `{"defaults":{"prefix":"x"},"overrides":{"prefix":"in/%s","namespace-separator":"%%2E"}}`, r.FormValue("warehouse"))
+	case path == "/v1/in/w/namespaces/a%2Eb%20c/tables" && r.Header.Get("Realm") == "r":
+		page := r.FormValue("pageToken")
+		answer(200, `{"identifiers":[{"name":"t%s"}],"next-page-token":%s}`, page, map[string]string{"": `"&2"`, "&2": "null"}[page])
+	case r.Method == http.MethodPost:
+		c.commits++
+		c.commit(w)
+	default:
+		answer(200, `{"metadata":`+minimalMetadata+`}`, "")
+	}
+}
+
+func (c *fakeCatalog) client(key string, secret func() string) *Catalog {
+	return NewCatalog(Config{
+		Properties: map[string]string{"uri": c.URL + "/", "warehouse": "w", "header.Realm": "r"},
+		Secrets:    map[string]func() (string, error){key: func() (string, error) { return secret(), nil }},
+	})
+}
+
+func (c *fakeCatalog) change(f func()) {
+	c.Lock()
+	defer c.Unlock()
+	f()
+}
+
+func credential() string { return "id:se:cret" }
+
+func TestTokensAreRenewed(t *testing.T) {
+	fake := newFakeCatalog(t)
+	list := func(c *Catalog, tokens int) {
+		t.Helper()
+		names, err := c.Tables(t.Context(), []string{"a", "b c"})
+		fake.change(func() {
+			if err != nil || !slices.Equal(names, []string{"t", "t&2"}) || fake.tokens != tokens {
+				t.Errorf("got %q and the error %v after %d tokens, want %d", names, err, fake.tokens, tokens)
+			}
+		})
+	}
+	c := fake.client("credential", credential)
+	list(c, 1)
+	list(c, 1)
+	fake.change(func() { fake.revoked = true })
+	list(c, 2)
+	fake.change(func() { fake.revoked, fake.lifetime = true, "1e-9" })
+	list(c, 4) // one for each page
+
+	token := "token4"
+	c = fake.client("token", func() string { return token })
+	list(c, 4)
+	fake.change(func() { fake.tokens, token = 5, "token5" })
+	list(c, 5)
+}
+
+func TestRefusalsKeepSecrets(t *testing.T) {
+	fake := newFakeCatalog(t)
+	for key, secret := range map[string]string{"token": "hunter2", "credential": "id:hunter2"} {
+		_, err := fake.client(key, func() string { return secret }).Namespaces(t.Context(), nil)
+		if !stream.IsRefused(err) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("a wrong %s gives the error %v", key, err)
+		}
+	}
+	for _, uri := range []string{"", "thrift://localhost:9083", "localhost:8181", "http://me:hunter2@localhost"} {
+		if err := (Config{Properties: map[string]string{"uri": uri}}).Check(); err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("the uri %q gives the error %v", uri, err)
+		}
+	}
+}
+
+func TestOutcomesOfACommit(t *testing.T) {
+	status := func(code int) func(http.ResponseWriter) {
+		return func(w http.ResponseWriter) {
+			w.Header().Set("Location", "/v1/elsewhere")
+			w.WriteHeader(code)
+		}
+	}
+	for i, c := range []struct {
+		commit func(http.ResponseWriter)
+		want   error // nil: another one
+	}{
+		{status(409), ErrConflict}, {status(429), ErrConflict}, {status(404), ErrNotFound},
+		{status(400), nil}, {status(403), nil}, {status(301), nil},
+		{status(500), ErrUnknownOutcome}, {status(503), ErrUnknownOutcome}, {status(200), ErrUnknownOutcome},
+		{func(http.ResponseWriter) { panic(http.ErrAbortHandler) }, ErrUnknownOutcome},
+	} {
+		fake := newFakeCatalog(t)
+		fake.commit = c.commit
+		table, err := fake.client("credential", credential).Load(t.Context(), Name{[]string{"n"}, "t"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		fake.change(func() { fake.revoked = true })
+		_, err = table.SetProperties(t.Context(), nil, nil)
+		for _, kind := range []error{ErrConflict, ErrNotFound, ErrUnknownOutcome} {
+			if err == nil || errors.Is(err, kind) != errors.Is(c.want, kind) {
+				t.Errorf("case %d: got the error %v, want %v", i, err, c.want)
+			}
+		}
+		fake.change(func() {
+			if fake.commits != 1 {
+				t.Errorf("case %d: the commit was sent %d times", i, fake.commits)
+			}
+		})
+	}
+}
