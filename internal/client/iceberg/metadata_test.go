@@ -24,7 +24,7 @@ func TestMetadataThatIsNotUnderstoodIsRefused(t *testing.T) {
 		`"current-snapshot-id":7`:                "lacks snapshot 7",
 		`"snapshots":[null]`:                     "null",
 		`"default-spec-id":3`:                    "lacks",
-		`"schemas":[{"type":"struct","fields":[{"id":1,"name":"a","type":"novel","required":true}]}]`: "novel",
+		`"schemas":[{"type":"struct","fields":[{"id":1,"name":"a","type":"novel","required":true}]}]`: "unrecognized field type",
 	} {
 		if _, err := parseMetadata(fmt.Appendf(nil, minimalMetadata, ","+members)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got the error %v, want %q", members, err, want)

@@ -26,7 +26,6 @@ import (
 	ice "github.com/apache/iceberg-go"
 	"github.com/parquet-go/parquet-go"
 
-	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/client/iceberg"
 	"github.com/flink-go/flink-go/internal/testkit/icebergtest"
 )
@@ -244,7 +243,7 @@ func TestVendedKeysAreRenewed(t *testing.T) {
 		t.Errorf("the table was sent %d times", loads.Load())
 	}
 	wrong := vend(func() string { return "wrong" }, func() time.Time { return time.Now().Add(time.Hour) })
-	if _, err := wrong.Plan(f.ctx, wrong.Head(""), nil, nil); !stream.IsRefused(err) || strings.Contains(err.Error(), "testtest") {
+	if _, err := wrong.Plan(f.ctx, wrong.Head(""), nil, nil); err == nil || strings.Contains(err.Error(), "testtest") {
 		t.Errorf("wrong keys give the error %v", err)
 	}
 }

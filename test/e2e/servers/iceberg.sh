@@ -3,6 +3,7 @@
 # reads, writes and compacts tables as another engine would: see IcebergServer.java. If ICEBERG_S3 is the URL of s3.sh's
 # server, tables may also be there.
 #   python ARGS...   runs Python with PyIceberg, and DuckDB with its Iceberg extension
+#   flink            prints the jars with which Flink uses Iceberg, and fetches them first
 . "$(dirname "$0")/lib.sh"
 VERSION=1.12.0 DUCKDB=1.5.5 PORT=${ICEBERG_PORT:-18181}
 NAME=iceberg-$PORT TOP=$LIB/iceberg-$VERSION URL=http://127.0.0.1:$PORT
@@ -37,5 +38,9 @@ status) alive "$NAME" ;;
 python)
   ready || missing PyIceberg
   AWS_EC2_METADATA_DISABLED=true PYTHONPATH=$TOP/python exec "$HERE/pyformats.sh" run "${@:2}" ;;
-*) echo "usage: $0 install|start|stop|status|python ARG..." >&2; exit 2 ;;
+flink)
+  ready || missing Iceberg
+  [ -d "$TOP/flink" ] || maven_file "$TOP/flink" "org.apache.iceberg:iceberg-flink-runtime-2.1:$VERSION" >&2
+  printf '%s:' "$TOP"/flink/*.jar "$TOP"/jars/{hadoop-client,commons-logging}*.jar ;;
+*) echo "usage: $0 install|start|stop|status|flink|python ARG..." >&2; exit 2 ;;
 esac
