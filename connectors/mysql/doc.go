@@ -1,7 +1,8 @@
 // Package mysql reads, captures and writes tables of MySQL 8.0 and later, and of MariaDB.
 //
-// [Table] reads a table once and in parallel. [Append], [Upsert] and [Mirror] write to tables, and send the rows that
-// the server rejects to their dead letters, if the job reads those.
+// [Table] reads a table once and in parallel. [Changes] captures the changes of a table from the binary log, and
+// [DatabaseChanges] those of many. [Append], [Upsert] and [Mirror] write to tables, and send the rows that the server
+// rejects to their dead letters, if the job reads those.
 //
 // A record is a struct. Each exported field belongs to the column named by its `db` tag, or else to the column with the
 // same name apart from case and underscores. `db:"-"` excludes a field. Use pointers for columns that may be NULL.

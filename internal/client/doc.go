@@ -16,5 +16,7 @@
 //	mysql           reads and writes the tables of MySQL and MariaDB
 //	postgres        reads, captures and writes the tables of PostgreSQL
 //	dbfield         matches the fields of structs with the columns of a database
+//	mysqlcdc        captures the changes of MySQL and MariaDB, for connectors/mysql
+//	dblog           has what the sources that read the log of a database share
 //	connectortest   runs any source or sink without a cluster
 package client

@@ -320,7 +320,8 @@ const (
 )
 
 var routes = map[string]route{
-	"capture": {source: fromCapture, sink: toJDBC, query: perShop, avoids: withCheckpoints},
+	"capture":          {source: fromCapture, sink: toJDBC, query: perShop, avoids: withCheckpoints},
+	"capture_of_mysql": {source: fromMySQLCapture("mariadb"), sink: toJDBC, query: perShop, avoids: withCheckpoints},
 	"lookup": {
 		source: fromEvents, sink: toKafkaExactlyOnce, more: prices, avoids: withCheckpoints,
 		query: "SELECT sales.id AS k, price AS v FROM sales JOIN prices" + lookedUp,

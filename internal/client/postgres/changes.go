@@ -7,13 +7,13 @@ import (
 	"log/slog"
 	"maps"
 	"reflect"
-	"time"
 
 	"github.com/jackc/pglogrepl"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats/changelog"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/client/dblog"
 	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/engine/refill"
 )
@@ -58,7 +58,7 @@ type logReader struct {
 	followed pglogrepl.LSN           // the position of the job that this one refills
 	drained  int64                   // the checkpoint after which the slot is dropped, or 0
 	pausing  bool                    // a barrier waits for the end of the transaction
-	epochs   epochs
+	epochs   *dblog.Epochs
 }
 
 func openChanges(rt *stream.RuntimeContext, c *config) (*logReader, error) {
@@ -143,15 +143,15 @@ func (r *logReader) nextChange() (*row, stream.Status, error) {
 }
 
 // fill sets the fields of a zero change.
-func (r *logReader) fill(c change, next *row) (err error) {
-	*c.op, *c.snapshot, *c.lsn, *c.index = next.op, next.at.Done == 0, uint64(next.at.LSN), next.at.Done
+func (r *logReader) fill(c dblog.Change, next *row) (err error) {
+	*c.Op, *c.Snapshot, *c.LSN, *c.Index = next.op, next.at.Done == 0, uint64(next.at.LSN), next.at.Done
 	decoder := r.decoders[next.table]
 	if next.op != Truncate {
-		err = decoder.decode(c.row, next.columns, next.values, next.keyOnly)
+		err = decoder.decode(c.Row, next.columns, next.values, next.keyOnly)
 	}
 	if err == nil && next.before != nil {
-		c.before.Set(reflect.New(c.row.Type()))
-		err = decoder.decode(c.before.Elem(), next.columns, next.before, false)
+		c.Before.Set(reflect.New(c.Row.Type()))
+		err = decoder.decode(c.Before.Elem(), next.columns, next.before, false)
 	}
 	if err != nil {
 		return next.bad(r.config.tables[next.table], fmt.Errorf("%s at LSN %s: %w", next.op, next.at.LSN, err))
@@ -165,7 +165,7 @@ func (r *logReader) SnapshotState(ctx *stream.SnapshotContext) error {
 	if c := r.config; c.dropOnStop && !c.temporarySlot && function.BarrierOf(ctx).Kind == operator.Drain {
 		r.drained = ctx.CheckpointID()
 	}
-	r.epochs.boundary.Barrier(time.Now(), ctx.CheckpointID())
+	r.epochs.Barrier(ctx.CheckpointID())
 	return nil
 }
 
@@ -192,5 +192,5 @@ func (r changeReader[T]) Next(v *Change[T]) (int64, stream.Status, error) {
 		return 0, status, err
 	}
 	*v = Change[T]{}
-	return next.time, status, r.fill(changeOf(reflect.ValueOf(v).Elem()), next)
+	return next.time, status, r.fill(dblog.ChangeOf(reflect.ValueOf(v).Elem()), next)
 }

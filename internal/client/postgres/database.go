@@ -1,12 +1,11 @@
 package postgres
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
-	"strings"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/client/dblog"
 )
 
 // DatabaseChanges is like [Changes] for many tables on one slot.
@@ -30,26 +29,8 @@ func (r databaseReader[D]) Next(v *D) (int64, stream.Status, error) {
 	if next == nil {
 		return 0, status, err
 	}
-	record := reflect.ValueOf(v).Elem()
-	record.SetZero()
-	field := record.Field(r.config.tables[next.table].place)
-	field.Set(reflect.New(field.Type().Elem()))
-	return next.time, status, r.fill(changeOf(field.Elem()), next)
-}
-
-// change gives access to the fields of a Change of any type of row.
-type change struct {
-	op          *Op
-	row, before reflect.Value
-	snapshot    *bool
-	lsn         *uint64
-	index       *int64
-}
-
-// changeOf takes an addressable Change.
-func changeOf(v reflect.Value) change {
-	field := func(i int) any { return v.Field(i).Addr().Interface() }
-	return change{field(0).(*Op), v.Field(1), v.Field(2), field(3).(*bool), field(4).(*uint64), field(5).(*int64)}
+	change := dblog.NewChangeIn(reflect.ValueOf(v).Elem(), r.config.tables[next.table].place)
+	return next.time, status, r.fill(change, next)
 }
 
 // newDatabaseConfig describes the tables of a struct of changes.
@@ -58,32 +39,16 @@ func newDatabaseConfig[O ~func(*config)](record reflect.Type, dsn string, option
 	for _, o := range options {
 		o(c)
 	}
-	if record.Kind() != reflect.Struct {
-		c.fault("%s must be a struct with one *postgres.Change field per table", record)
-		return c
-	}
-	for f := range record.Fields() {
-		tag := f.Tag.Get("db")
-		switch {
-		case tag == "-":
-		case !f.IsExported() || f.Type.Kind() != reflect.Pointer || !isChange(f.Type.Elem()):
-			c.fault(`field %s of %s must be an exported *postgres.Change, or have the tag db:"-"`, f.Name, record)
-		default:
-			t := newConfig(f.Type.Elem().Field(1).Type, dsn, cmp.Or(tag, f.Name), options)
-			t.place, c.tables = f.Index[0], append(c.tables, t)
-			for _, fault := range t.faults {
-				c.fault("field %s: %s", f.Name, fault)
-			}
+	tables, faults := dblog.TablesOf(record, "postgres")
+	c.faults = append(c.faults, faults...)
+	for _, table := range tables {
+		t := newConfig(table.Row, dsn, table.Name, options)
+		t.place, c.tables = table.Index, append(c.tables, t)
+		for _, fault := range t.faults {
+			c.fault("field %s: %s", table.Field, fault)
 		}
 	}
-	if len(c.tables) == 0 {
-		c.fault("%s has no tables: add a *postgres.Change field for each", record)
-	}
 	return c
-}
-
-func isChange(t reflect.Type) bool {
-	return t.PkgPath() == reflect.TypeFor[Op]().PkgPath() && strings.HasPrefix(t.Name(), "Change[")
 }
 
 // within names one of the tables of c in an error, unless c.failed does.

@@ -6,20 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/flink-go/flink-go/internal/client/dblog"
 	"github.com/flink-go/flink-go/internal/control/epoch"
 )
 
-// epochs is the part of a change source that lets materialized tables on one database agree, whatever their slots.
-type epochs struct {
-	port     *epoch.Port
-	origin   string
-	boundary epoch.Boundary
-}
-
-// joinEpochs makes the source report its position with each checkpoint. Only the job of a materialized table answers.
+// joinEpochs lets materialized tables on one database agree, whatever their slots.
 func (r *logReader) joinEpochs(rt task) error {
-	e := &r.epochs
-	if e.port = epoch.PortOf(rt.Context()); e.port == nil || !r.config.isRelation() {
+	if epoch.PortOf(rt.Context()) == nil || !r.config.isRelation() {
 		return nil
 	}
 	server, err := r.config.driverConfig()
@@ -31,34 +24,20 @@ func (r *logReader) joinEpochs(rt task) error {
 	if net.ParseIP(host).IsLoopback() {
 		host = "localhost"
 	}
-	e.origin = fmt.Sprintf("database %s:%d/%s", host, server.Port, server.Database)
-	e.port.Report(func() epoch.Part { return epoch.Part{Stamp: r.stamp(), ReadsLog: true} })
-	e.port.Listen(func(m *epoch.Message) {
-		if m.Completed != nil {
-			rt.Run(func() { e.boundary.Completed = *m.Completed })
+	origin := fmt.Sprintf("database %s:%d/%s", host, server.Port, server.Database)
+	r.epochs = dblog.JoinEpochs(rt, func() epoch.Stamp {
+		if r.at.Snapshot || r.at.LSN == 0 { // within a snapshot that the user lets checkpoints cut
+			return nil
 		}
+		return epoch.Stamp{origin: {From: int64(r.at.Needed), To: int64(r.at.LSN)}}
 	})
 	return nil
 }
 
-// stamp is nil within a snapshot that the user lets checkpoints cut.
-func (r *logReader) stamp() epoch.Stamp {
-	if r.at.Snapshot || r.at.LSN == 0 {
-		return nil
-	}
-	return epoch.Stamp{r.epochs.origin: {From: int64(r.at.Needed), To: int64(r.at.LSN)}}
-}
-
 // heldUntil returns how long a row waits for the barrier that ends the epoch before it, or zero.
 func (r *logReader) heldUntil(next *row) time.Time {
-	e := &r.epochs
-	if e.boundary.Period == 0 || next.at.Done == 0 || r.at.Snapshot || r.inTransaction() {
+	if next.at.Done == 0 || r.at.Snapshot || r.inTransaction() {
 		return time.Time{}
 	}
-	until, hold := e.boundary.Before(time.Now(), time.UnixMilli(next.time))
-	if hold != nil {
-		hold.Stamp = r.stamp()
-		e.port.Send(epoch.Message{Hold: hold})
-	}
-	return until
+	return r.epochs.HeldUntil(next.time)
 }

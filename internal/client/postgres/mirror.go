@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/client/dblog"
 )
 
 // Mirror applies changes to a table, which then follows the table that [Changes] reads.
@@ -106,44 +107,44 @@ func (t *target) keyAndIdentities(row [][]byte) (values [][]byte) {
 }
 
 // apply queues one change.
-func (m *mirror) apply(t *target, c change) error {
-	at := sequence{*c.lsn, *c.index}
+func (m *mirror) apply(t *target, c dblog.Change) error {
+	at := sequence{*c.LSN, *c.Index}
 	if at.before(m.last) {
 		return m.lose(refusal("changes arrive out of order: set Parallelism(1) on the operators upstream of Mirror"))
 	}
 	m.last = at
-	if *c.snapshot || *c.op == Evict {
+	if *c.Snapshot || *c.Op == Evict {
 		m.distrustExisting()
 	}
 	e, err := t.editOf(c)
 	switch {
 	case err != nil:
 		return err
-	case m.parallel && (e.clear || e.delete != nil && !c.before.IsNil()):
+	case m.parallel && (e.clear || e.delete != nil && !c.Before.IsNil()):
 		return m.lose(refusal("the %s at LSN %d concerns the rows of other subtasks: %s and restore the last checkpoint",
-			*c.op, at.lsn, serialRemedy))
+			*c.Op, at.lsn, serialRemedy))
 	}
 	return m.queue(e)
 }
 
-func (t *target) editOf(c change) (edit, error) {
-	e, op := edit{target: t}, *c.op
+func (t *target) editOf(c dblog.Change) (edit, error) {
+	e, op := edit{target: t}, *c.Op
 	if e.clear = op == Truncate; e.clear {
 		return e, nil
 	}
 	if op < Insert || op > Evict {
 		return e, t.config.failed(fmt.Errorf("%s is not a kind of change", op))
 	}
-	key, err := t.keyOf(c.row)
+	key, err := t.keyOf(c.Row)
 	if err != nil {
 		return e, err
 	}
-	if op == Delete || op == Evict && c.before.IsNil() {
+	if op == Delete || op == Evict && c.Before.IsNil() {
 		e.delete = key
 		return e, nil
 	}
-	if !c.before.IsNil() { // the target may have another key than the source
-		old, err := t.keyOf(c.before.Elem())
+	if !c.Before.IsNil() { // the target may have another key than the source
+		old, err := t.keyOf(c.Before.Elem())
 		if err != nil {
 			return e, err
 		}
@@ -152,7 +153,7 @@ func (t *target) editOf(c change) (edit, error) {
 		}
 	}
 	if op != Evict { // the snapshot overwrites an evicted row that has kept its key
-		e.upsert, err = t.rowOf(c.row, key)
+		e.upsert, err = t.rowOf(c.Row, key)
 	}
 	return e, err
 }
@@ -160,7 +161,7 @@ func (t *target) editOf(c change) (edit, error) {
 type mirrorWriter[T any] struct{ *mirror }
 
 func (w mirrorWriter[T]) Write(v *Change[T]) error {
-	return w.apply(w.targets[0], changeOf(reflect.ValueOf(v).Elem()))
+	return w.apply(w.targets[0], dblog.ChangeOf(reflect.ValueOf(v).Elem()))
 }
 
 type databaseWriter[D any] struct{ *mirror }
@@ -182,5 +183,5 @@ func (m *mirror) applyRecord(record reflect.Value) error {
 	if changed == nil {
 		return nil
 	}
-	return m.apply(changed, changeOf(record.Field(changed.config.place).Elem()))
+	return m.apply(changed, dblog.ChangeOf(record.Field(changed.config.place).Elem()))
 }

@@ -12,6 +12,7 @@
 //
 // These build on it:
 //
+//	cdctable       what the connectors for change capture share
 //	datagentable   the connectors datagen and faker
 //	filetable      the connector filesystem
 //	icebergtable   the connector iceberg, and the catalog of that type

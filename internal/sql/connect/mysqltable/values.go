@@ -3,6 +3,7 @@
 package mysqltable
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+	"unsafe"
 
 	"github.com/flink-go/flink-go/internal/client/mysql"
 	"github.com/flink-go/flink-go/internal/sql/calendar"
@@ -47,9 +49,14 @@ func checkTypes(fields []codec.Field) error {
 }
 
 // parse borrows the text, which is nil for NULL. It also checks NOT NULL.
-func (v *values) parse(t *types.Type, c *mysql.Column, text []byte) (x vector.Value, err error) {
+func (v *values) parse(t *types.Type, c *mysql.Column, text []byte) (vector.Value, error) {
+	return v.parseOwned(t, c, bytes.Clone(text))
+}
+
+// parseOwned is like parse for text that is never overwritten, which the result may therefore share.
+func (v *values) parseOwned(t *types.Type, c *mysql.Column, text []byte) (x vector.Value, err error) {
 	if x.Null = true; text != nil {
-		x, err = v.parseText(t, c, string(text))
+		x, err = v.parseText(t, c, unsafe.String(unsafe.SliceData(text), len(text)))
 	}
 	if err == nil && x.Null && t.NotNull {
 		err = errors.New("it is NOT NULL, but has no value")

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/client/postgres"
 	"github.com/flink-go/flink-go/internal/sql/connect"
+	"github.com/flink-go/flink-go/internal/sql/connect/cdctable"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
@@ -120,15 +120,9 @@ func (c *cdc) History() (connect.History, error) {
 		return h, fmt.Errorf("it starts at '%s', and PostgreSQL no longer has those changes: set 'scan.startup.mode' "+
 			"to 'initial'", c.slot.start)
 	}
-	h.LatestOnly, h.BeginsWithSnapshot = true, true
+	h = cdctable.SnapshotHistory(c.Table, c.changes, c.skipped)
 	h.Leaves = fmt.Sprintf("the replication slot %s, which holds back the WAL: if no job uses it, run "+
 		"SELECT pg_drop_replication_slot('%[1]s') on %s", c.slot.name, c.settings["host"])
-	if c.changes == connect.InsertOnly || len(c.skipped) > 0 ||
-		slices.ContainsFunc(c.Columns, connect.Column.DescribesChange) {
-		h.Missing = func(context.Context, func() (connect.Progress, error)) (string, error) {
-			return "the table's rows depend on single changes, which a snapshot does not have", nil
-		}
-	}
 	return h, nil
 }
 
@@ -146,17 +140,18 @@ func (c *cdc) ResumeObstacle(ctx context.Context, from connect.Progress) (string
 func (c *cdc) newDecoder(columns []int) *changeDecoder {
 	_, fields := c.relation(columns)
 	parser := rowParser{pgText{zone: c.Zone, debezium: c.debezium}, fields}
-	return &changeDecoder{rowParser: parser, table: c, columns: columns, batch: c.NewBatch(columns)}
+	return &changeDecoder{
+		rowParser: parser, table: c, batch: cdctable.NewBatch(c.Table, columns, fields, c.changes),
+		metadata: cdctable.Metadata{Database: c.settings["dbname"], Schema: c.schema, Table: c.table},
+	}
 }
 
-// changeDecoder gathers the rows of a scan or the changes of a table. A batch may exceed its limit by the second half
-// of an update.
+// changeDecoder gathers the rows of a scan or the changes of a table.
 type changeDecoder struct {
 	rowParser
 	table         *cdc
-	columns       []int
-	batch         *vector.Batch
-	taken         bool
+	batch         *cdctable.Batch
+	metadata      cdctable.Metadata
 	before, after []vector.Value
 }
 
@@ -165,14 +160,11 @@ var errTruncated = stream.Permanent(errors.New("the table was truncated, and a q
 	", or keep the rows with 'debezium.skipped.operations' = 't'"))
 
 func (d *changeDecoder) Add(r *postgres.TextRow) (full bool, err error) {
-	if d.taken {
-		d.batch.Reset()
-		d.taken = false
-	}
+	d.metadata.Committed = r.Committed
 	switch fromLog := r.Committed != 0; {
 	case r.Op == postgres.Evict || r.Remnant:
 		d.withdraw(r)
-		return d.batch.Len >= d.table.BatchRows, nil
+		return d.batch.IsFull(), nil
 	case fromLog && slices.Contains(d.table.skipped, r.Op):
 		return false, nil
 	case r.Op == postgres.Truncate:
@@ -186,19 +178,19 @@ func (d *changeDecoder) Add(r *postgres.TextRow) (full bool, err error) {
 	case err != nil && changes == connect.InsertOnly:
 		return false, err
 	case err != nil || r.Op == postgres.Insert: // an old row that does not fit was never emitted
-		d.emit(vector.Insert, d.after, r)
+		d.batch.Add(vector.Insert, d.after, &d.metadata)
 	case changes != connect.Upsert && (r.KeyOnly || r.Op == postgres.Update && r.Before == nil):
 		return false, stream.Permanent(errors.New("a change has no old row: set REPLICA IDENTITY FULL, drop the slot " +
 			"and start without state"))
 	case r.Op == postgres.Delete:
-		d.emit(vector.Delete, d.after, r)
+		d.batch.Add(vector.Delete, d.after, &d.metadata)
 	default:
-		if changes != connect.Upsert || d.changesKey() {
-			d.emit(vector.UpdateBefore, d.before, r)
+		if changes != connect.Upsert || d.batch.ChangesKey(d.before, d.after) {
+			d.batch.Add(vector.UpdateBefore, d.before, &d.metadata)
 		}
-		d.emit(vector.UpdateAfter, d.after, r)
+		d.batch.Add(vector.UpdateAfter, d.after, &d.metadata)
 	}
-	return d.batch.Len >= d.table.BatchRows, nil
+	return d.batch.IsFull(), nil
 }
 
 // withdraw removes an old row that no change retracts. If it does not fit the columns, it was never emitted.
@@ -208,62 +200,9 @@ func (d *changeDecoder) withdraw(r *postgres.TextRow) {
 		old = r.Values
 	}
 	var err error
-	if d.before, err = d.row(d.before[:0], old, r.Types, false); err != nil || r.KeyOnly ||
-		d.table.changes == connect.InsertOnly {
-		return
+	if d.before, err = d.row(d.before[:0], old, r.Types, false); err == nil && !r.KeyOnly {
+		d.batch.Withdraw(d.before, &d.metadata, r.Op == postgres.Evict)
 	}
-	if r.Op == postgres.Evict {
-		// The row comes and goes, which changes no state, but removes what a failed attempt has upserted for it.
-		d.emit(vector.Insert, d.before, r)
-	}
-	d.emit(vector.Delete, d.before, r)
 }
 
-// changesKey finds an update of the declared key, which need not be that of the database.
-func (d *changeDecoder) changesKey() bool {
-	for i, x := range d.before {
-		if x != d.after[i] && slices.Contains(d.table.PrimaryKey, d.fields[i].Name) {
-			return true
-		}
-	}
-	return false
-}
-
-func (d *changeDecoder) emit(op vector.Op, values []vector.Value, r *postgres.TextRow) {
-	for i, x := range values {
-		d.batch.Columns[d.fields[i].Column].Append(x)
-	}
-	for i, index := range d.columns {
-		var x vector.Value
-		switch c := &d.table.Columns[index]; c.Metadata {
-		case "":
-			continue
-		case "table_name":
-			x.Str = d.table.table
-		case "schema_name":
-			x.Str = d.table.schema
-		case "database_name":
-			x.Str = d.table.settings["dbname"]
-		case "row_kind":
-			x.Str = op.String()
-		default:
-			x = d.table.Timestamp(&c.Type, time.UnixMilli(r.Committed))
-		}
-		d.batch.Columns[i].Append(x)
-	}
-	if d.table.changes == connect.InsertOnly {
-		op = vector.Insert
-	}
-	d.batch.EndRow(op)
-}
-
-func (d *changeDecoder) hasRows() bool { return !d.taken && d.batch.Len > 0 }
-
-func (d *changeDecoder) Take(v *vector.Batch) bool {
-	if !d.hasRows() {
-		return false
-	}
-	d.taken = true
-	v.Slice(d.batch, 0, d.batch.Len)
-	return true
-}
+func (d *changeDecoder) Take(v *vector.Batch) bool { return d.batch.Take(v) }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/flink-go/flink-go/internal/client/postgres"
 	"github.com/flink-go/flink-go/internal/sql/connect"
+	"github.com/flink-go/flink-go/internal/sql/connect/cdctable"
 	"github.com/flink-go/flink-go/internal/sql/connect/option"
 	"github.com/flink-go/flink-go/internal/sql/regex"
 )
@@ -66,8 +67,7 @@ var debeziumProperties = option.Declare("Debezium properties",
 			"snapshot if the job has no state",
 		"initial", "always", "exported", "when_needed", "never", "no_data", "initial_only").
 		Refusing("use 'scan.startup.mode'", "custom", "configuration_based").OnEdit(option.IsStart),
-	option.Text("skipped.operations", "none", "A list of the changes that are left out: `c` for inserts, `u`, `d`, "+
-		"and `t` for TRUNCATE, which otherwise fails the job").OnEdit(option.IsDefining.Of(operationsEssence)),
+	cdctable.SkippedOperations(),
 	option.Choice("truncate.handling.mode", "include", "`skip` leaves out TRUNCATE too", "include", "skip").
 		OnEdit(option.IsSkip),
 	option.Choice("interval.handling.mode", "numeric", "An interval can be a `BIGINT` of microseconds. With `string`, "+
@@ -137,12 +137,6 @@ var debeziumProperties = option.Declare("Debezium properties",
 	option.UnknownTo("Debezium", "*"),
 )
 
-// operationsEssence leaves out TRUNCATE, because one that is not skipped stops the job.
-func operationsEssence(operations string) string {
-	skipped := strings.Split(option.SortedList(",")(strings.ToLower(operations)), ",")
-	return strings.Join(slices.DeleteFunc(skipped, func(op string) bool { return op == "t" || op == "none" }), ",")
-}
-
 // selects returns a test of whether a list of Debezium's regular expressions does or does not match a name, whose parts
 // are the values of some options. A list that cannot be read fails both tests.
 func selects(want bool, parts ...string) func(table map[string]string, list string) bool {
@@ -195,26 +189,11 @@ func newCDC(t *connect.Table, all *option.Reader) connect.Connector {
 	if o.Flag("scan.read-changelog-as-append-only.enabled") {
 		c.changes = connect.InsertOnly
 	}
-	c.skipped = option.ReadParsed(o, "debezium.skipped.operations", "none, or a list of c, u, d and t", parseOperations)
+	c.skipped = cdctable.ReadSkipped(o)
 	if o.Choice("debezium.truncate.handling.mode") == "skip" {
 		c.skipped = append(c.skipped, postgres.Truncate)
 	}
 	return c
-}
-
-var operationLetters = map[string]postgres.Op{
-	"c": postgres.Insert, "u": postgres.Update, "d": postgres.Delete, "t": postgres.Truncate,
-}
-
-func parseOperations(text string) (ops []postgres.Op, ok bool) {
-	for _, letter := range option.SplitList(strings.ToLower(text), ",") {
-		if op, ok := operationLetters[letter]; ok {
-			ops = append(ops, op)
-		} else if letter != "none" {
-			return nil, false
-		}
-	}
-	return ops, true
 }
 
 var notInSlotName = regexp.MustCompile(`[^a-z0-9_]`)

@@ -9,7 +9,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/client/postgres"
 	"github.com/flink-go/flink-go/internal/sql/connect"
-	"github.com/flink-go/flink-go/internal/sql/vector"
+	"github.com/flink-go/flink-go/internal/sql/connect/cdctable"
 )
 
 // Through names the slot. A query has a temporary one, unless it asks for the changes that the table's slot holds.
@@ -59,7 +59,8 @@ func (c *cdc) OpenTogether(group []connect.SharedReader, columns [][]int) stream
 	newDecoder := func() postgres.BatchDecoder[connect.Batches] {
 		var d sharedDecoder
 		for i, m := range members {
-			d = append(d, m.newDecoder(columns[i]))
+			d.tables = append(d.tables, m.newDecoder(columns[i]))
+			d.Batches = append(d.Batches, d.tables[i].batch)
 		}
 		return d
 	}
@@ -86,19 +87,11 @@ func (c *cdc) conflict(other *cdc) string {
 }
 
 // sharedDecoder has a decoder for each table.
-type sharedDecoder []*changeDecoder
+type sharedDecoder struct {
+	cdctable.Batches
+	tables []*changeDecoder
+}
 
-func (d sharedDecoder) Add(r *postgres.TextRow) (full bool, err error) { return d[r.Table].Add(r) }
-
-func (d sharedDecoder) Take(v *connect.Batches) bool {
-	if !slices.ContainsFunc(d, (*changeDecoder).hasRows) {
-		return false
-	}
-	v.Tables = slices.Grow(v.Tables[:0], len(d))[:len(d)]
-	for i, table := range d {
-		if !table.Take(&v.Tables[i]) {
-			v.Tables[i] = vector.Batch{}
-		}
-	}
-	return true
+func (d sharedDecoder) Add(r *postgres.TextRow) (full bool, err error) {
+	return d.tables[r.Table].Add(r)
 }

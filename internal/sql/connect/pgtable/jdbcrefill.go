@@ -11,6 +11,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/client/postgres"
 	"github.com/flink-go/flink-go/internal/sql/connect"
+	"github.com/flink-go/flink-go/internal/sql/connect/cdctable"
 	"github.com/flink-go/flink-go/internal/sql/connect/jdbctable"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -44,7 +45,7 @@ func (j *jdbc) present(string) (stream.Source[vector.Batch], error) {
 	return postgres.TableBatches(r, func() postgres.BatchDecoder[vector.Batch] {
 		return &presentRows{changeDecoder{
 			rowParser: rowParser{pgText{zone: j.Zone}, fields}, table: &cdc{database: j.database},
-			batch: j.NewBatch(j.AllColumns()),
+			batch: cdctable.NewBatch(j.Table, j.AllColumns(), fields, connect.Retract),
 		}}
 	}), nil
 }
@@ -56,10 +57,6 @@ const paddedText = 1042
 type presentRows struct{ changeDecoder }
 
 func (d *presentRows) Add(r *postgres.TextRow) (full bool, err error) {
-	if d.taken {
-		d.batch.Reset()
-		d.taken = false
-	}
 	op := vector.Insert
 	d.after = d.after[:0]
 	for i, text := range r.Values {
@@ -81,11 +78,8 @@ func (d *presentRows) Add(r *postgres.TextRow) (full bool, err error) {
 		}
 		d.after = append(d.after, x)
 	}
-	for i, x := range d.after {
-		d.batch.Columns[d.fields[i].Column].Append(x)
-	}
-	d.batch.EndRow(op)
-	return d.batch.Len >= d.table.BatchRows, nil
+	d.batch.Add(op, d.after, &d.metadata)
+	return d.batch.IsFull(), nil
 }
 
 // keepsAll reports whether a value has all that its text says. Numbers are rounded to their type when they are parsed.
