@@ -22,7 +22,9 @@ import (
 
 func init() {
 	connect.Register("mysql-cdc", newCDC, func(map[string]string) connect.Traits {
-		return connect.Traits{Describes: true, WhenMaterialized: map[string]string{"scan.snapshot.atomic": "true"}}
+		return connect.Traits{
+			Describes: true, EndsEarly: true, WhenMaterialized: map[string]string{"scan.snapshot.atomic": "true"},
+		}
 	})
 }
 
