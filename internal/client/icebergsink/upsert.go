@@ -75,7 +75,7 @@ func (f *indexedFile) withPending(version int) (_ *indexedFile, positions *roari
 	}
 	after.Deletes = nil
 	for _, d := range f.Deletes {
-		if d.Referenced == f.File.Path && (after.recent == nil || d.Path == f.recentPath) {
+		if d.Referenced == f.File.Path && (after.recent == nil || f.recent != nil && d.Path == f.recentPath) {
 			replaced = append(replaced, d)
 		} else if version == 2 || d.Content == iceberg.EqualityDeletes { // A vector hides all position deletes.
 			after.Deletes = append(after.Deletes, d)
