@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"os"
 	"regexp"
 	"runtime/debug"
 	"slices"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/flink-go/flink-go/internal/sql/results"
 	"github.com/flink-go/flink-go/internal/sql/session"
+	"github.com/flink-go/flink-go/internal/testkit/icebergtest"
 	"github.com/flink-go/flink-go/internal/testkit/leaktest"
 )
 
@@ -36,7 +38,10 @@ func TestMain(m *testing.M) {
 		return nil
 	})
 	time.Local = time.UTC
-	goleak.VerifyTestMain(leaktest.Patient(m))
+	goleak.VerifyTestMain(leaktest.Patient(m), goleak.Cleanup(func(code int) {
+		icebergtest.Stop()
+		os.Exit(code)
+	}))
 }
 
 func TestCorpus(t *testing.T) {

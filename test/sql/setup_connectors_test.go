@@ -354,6 +354,7 @@ var routes = map[string]route{
 		query: "SELECT a.k, a.v + b.v AS v FROM (" + perShop + ") AS a JOIN (SELECT shop AS k, MAX(id) AS v FROM sales " +
 			"GROUP BY shop) AS b ON a.k = b.k",
 	},
+	"lake":       {source: fromIcebergCatalog, sink: toIceberg, query: perShop, avoids: withCheckpoints},
 	"subscriber": {source: fromTopic, sink: toJDBC, query: perShop, avoids: withCheckpoints},
 	"publisher":  {source: fromFiles, sink: toTopic, query: perSale, avoids: withCheckpoints},
 	"trees": {
@@ -393,7 +394,9 @@ func connectorWorkloads() (all []*workload) {
 			return !slices.ContainsFunc(r.avoids, s.has) && s.hasAll(r.needs)
 		}})
 	}
-	return all
+	return append(all, &workload{name: "catalog", run: runCatalog, fits: func(s setup) bool {
+		return !s.has(noCheckpoints) && !s.has(materialized) && s.release() == ""
+	}})
 }
 
 func (t *trial) awaitRows(read func() []string, expected []string) {

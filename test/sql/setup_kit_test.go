@@ -34,6 +34,7 @@ var fixtures = map[string]fixture{
 	"jdbc_mysql":   {source: fromMySQLScan, sink: toMySQL("8.4"), needs: []string{unchained}},
 	"postgres-cdc": {source: fromCapture},
 	"mysql-cdc":    {source: fromMySQLCapture("8.4")},
+	"iceberg":      {source: fromIceberg, sink: toIceberg},
 	"netty":        {source: fromTopic, sink: toTopic, needs: []string{chained}},
 	"datagen":      {source: fromZeros("datagen", "'fields.n.min' = '0', 'fields.n.max' = '0'"), noRefill: "no history"},
 	"faker":        {source: fromZeros("faker", "'fields.n.expression' = '0'"), noRefill: "no history"},

@@ -26,6 +26,7 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/results"
 	"github.com/flink-go/flink-go/internal/sql/session"
 	"github.com/flink-go/flink-go/internal/sys/retry"
+	"github.com/flink-go/flink-go/internal/testkit/icebergtest"
 	"github.com/flink-go/flink-go/internal/testkit/leaktest"
 	"github.com/flink-go/flink-go/internal/testkit/mysqltest"
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
@@ -54,6 +55,7 @@ func TestMain(m *testing.M) {
 
 func stopServers(code int) {
 	mysqltest.StopShared()
+	icebergtest.Stop()
 	err := broker.Stop()
 	if postgresPort != "" {
 		err = errors.Join(err, controlPostgres("stop"), os.RemoveAll(localeDir()))

@@ -268,9 +268,15 @@ func (t *Table) update(ctx context.Context, requirements, updates []object) (*Ta
 	return nil, failure(err, ErrConflict, "commit to Iceberg table %s", t.Name)
 }
 
-// SetProperties sets and removes properties of the table.
+// SetProperties sets and removes properties of the table. A format-version among them upgrades its format.
 func (t *Table) SetProperties(ctx context.Context, set map[string]string, remove []string) (*Table, error) {
-	updates := []object{{"action": "set-properties", "updates": merged(set)}}
+	const formatKey = "format-version"
+	set = merged(set)
+	updates := []object{{"action": "set-properties", "updates": set}}
+	if version, ok := set[formatKey]; ok {
+		updates = append(updates, object{"action": "upgrade-format-version", formatKey: json.Number(version)})
+		delete(set, formatKey)
+	}
 	if len(remove) > 0 {
 		updates = append(updates, object{"action": "remove-properties", "removals": remove})
 	}

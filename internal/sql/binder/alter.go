@@ -14,7 +14,7 @@ func (b *Binder) AlterTable(at syntax.Pos, a *syntax.AlterTable) (err error) {
 	if a.IfExists && b.catalog.lookUp(a.Name, b.database) == nil {
 		return nil
 	}
-	o := must(b.catalog.find(a.Name, b.database))(at)
+	o := must(b.catalog.find(a.Name, b.database))(at).usedAt(at)
 	if o.table == nil || o.stream != nil {
 		fail(at, "ALTER TABLE needs a table that CREATE TABLE has made")
 	}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/connect"
@@ -30,7 +31,6 @@ type Visitor interface {
 
 type externalCatalog struct {
 	connect.Catalog
-	at      syntax.Pos
 	id      string
 	options map[string]string
 	tables  map[[2]string]*object // by database and definition, so that all scans of a table share its source
@@ -49,7 +49,7 @@ func (b *Binder) CreateCatalog(s *syntax.CreateCatalog) error {
 	if slices.Contains(c.catalogNames(), s.Name) {
 		return unless(s.IfNotExists, fmt.Errorf("catalog %s exists already: drop it, or use another name", s.Name))
 	}
-	e := &externalCatalog{at: s.Pos, options: map[string]string{}, tables: map[[2]string]*object{}}
+	e := &externalCatalog{options: map[string]string{}, tables: map[[2]string]*object{}}
 	for _, o := range s.Options {
 		e.options[o.Key] = o.Value
 	}
@@ -199,20 +199,32 @@ func (d *externalDatabase) table(name string) (*object, error) {
 	if err != nil {
 		return nil, err
 	}
-	kept.Pos = d.at
-	for i := range kept.Columns {
-		kept.Columns[i].Pos = d.at
-	}
-	for i := range kept.Options {
-		kept.Options[i].Pos = d.at
-	}
-	for _, e := range slices.Concat(kept.PrimaryKey, kept.PartitionedBy) {
-		e.Pos = d.at
-	}
 	first, _ := strconv.Atoi(optionOf(kept, connect.FirstColumns))
-	kept.Options = slices.DeleteFunc(kept.Options, func(o syntax.Option) bool { return o.Key == connect.FirstColumns })
+	kept.Options = slices.DeleteFunc(kept.Options, func(o syntax.Option) bool {
+		return strings.HasPrefix(o.Key, connect.NoProperty)
+	})
 	d.tables[key] = &object{table: d.opened(kept), kept: kept, firstColumns: first}
 	return d.tables[key], nil
+}
+
+// usedAt gives a table of an external catalog the position of its use, since no statement declares it.
+func (o *object) usedAt(at syntax.Pos) *object {
+	if o == nil || o.kept == nil {
+		return o
+	}
+	for _, t := range []*syntax.CreateTable{o.table, o.kept} {
+		t.Pos = at
+		for i := range t.Columns {
+			t.Columns[i].Pos = at
+		}
+		for i := range t.Options {
+			t.Options[i].Pos = at
+		}
+		for _, e := range slices.Concat(t.PrimaryKey, t.PartitionedBy) {
+			e.Pos = at
+		}
+	}
+	return o
 }
 
 // opened returns the definition by which a connector reads and writes a table of the database.
@@ -362,7 +374,6 @@ func (b *Binder) alterExternal(at syntax.Pos, a *syntax.AlterTable, old, t *synt
 		}
 	}
 	d := b.catalog.externalAt(a.Name[:len(a.Name)-1])
-	t.Pos = at
 	v := d.visit(sqljob.AlterTable, old.Name[0])
 	v.Previous, v.Definition = TableDefinition(old, verbatim), TableDefinition(b.keptBy(d, *t), verbatim)
 	check(at, d.visitor.Change(v))

@@ -75,7 +75,7 @@ func (b *Binder) resolve(path []string) *object {
 // readable is resolve for a name that may also mean a topic. Outside ClusterCatalog it refuses one that means both,
 // because the script may be older than the stored table.
 func (b *Binder) readable(at syntax.Pos, path []string) *object {
-	o, name := b.resolve(path), path[0]
+	o, name := b.resolve(path).usedAt(at), path[0]
 	if o == nil || b.settings.IsTopic == nil || b.catalog.lookUp(path, b.database) != nil {
 		return o
 	}
@@ -92,7 +92,7 @@ func (b *Binder) readable(at syntax.Pos, path []string) *object {
 
 // target returns the table that a statement writes, or nil for a view.
 func (b *Binder) target(at syntax.Pos, path []string) *syntax.CreateTable {
-	o := b.resolve(path)
+	o := b.resolve(path).usedAt(at)
 	if o == nil {
 		o = must(b.catalog.find(path, b.database))(at)
 	}

@@ -33,8 +33,12 @@ type Catalog interface {
 	DropTable(ctx context.Context, database, name string) error
 }
 
-// FirstColumns is an option that Catalog.Table adds if the table has gained columns: the number of those before them.
-const FirstColumns = "$first-columns"
+const (
+	// NoProperty begins the keys of options that are not shown, and that LIKE does not copy.
+	NoProperty = "$"
+	// FirstColumns is an option that Catalog.Table adds if the table has gained columns: the number of those before.
+	FirstColumns = NoProperty + "first-columns"
+)
 
 // The errors of a Catalog wrap these.
 var (

@@ -1,12 +1,14 @@
 package icebergtable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	ice "github.com/apache/iceberg-go"
 
@@ -19,8 +21,13 @@ import (
 
 func init() { connect.RegisterCatalog(connectorName, newCatalog) }
 
-// Iceberg keeps the comment of a table as a property, and takes its format as one.
-const commentKey, formatKey = "comment", "format-version"
+const (
+	// Iceberg keeps the comment of a table as a property, and takes its format as one.
+	commentKey, formatKey = "comment", "format-version"
+	locationKey           = connect.NoProperty + "location"
+	// ledgerPrefix begins the properties in which sinks record their commits.
+	ledgerPrefix = "flink-go."
+)
 
 // catalog implements connect.Catalog.
 type catalog struct {
@@ -91,8 +98,9 @@ func definitionOf(t *syntax.CreateTable) (d iceberg.Definition, err error) {
 	}
 	d.Schema = ice.NewSchemaWithIdentifiers(0, d.Schema.IdentifierFieldIDs, fields...)
 	d.Properties = propertiesOf(t)
-	d.Location = d.Properties["location"]
+	d.Location = cmp.Or(d.Properties["location"], d.Properties[locationKey])
 	delete(d.Properties, "location")
+	delete(d.Properties, locationKey)
 	if err := checkProperties(d.Properties); err != nil {
 		return d, err
 	}
@@ -115,6 +123,13 @@ func checkProperties(properties map[string]string) error {
 	if version, ok := properties[formatKey]; ok && !slices.Contains([]string{"1", "2", "3"}, version) {
 		return option.Errorf(formatKey, "option '%s' is '%s', want 1, 2 or 3", formatKey,
 			option.ShownValue(formatKey, version))
+	}
+	for key := range properties {
+		if key == "current-snapshot-id" || key == "cherry-pick-snapshot-id" {
+			return option.Errorf(key, "option '%s' is not supported: use another engine to move a branch", key)
+		} else if strings.HasPrefix(key, ledgerPrefix) {
+			return option.Errorf(key, "the properties that begin with '%s' record the commits of sinks", ledgerPrefix)
+		}
 	}
 	return nil
 }
@@ -141,7 +156,7 @@ func declarationOf(name string, d iceberg.Definition) (*syntax.CreateTable, erro
 		}
 	}
 	if d.Location != "" {
-		t.Options = append(t.Options, syntax.Option{Key: "location", Value: d.Location})
+		t.Options = append(t.Options, syntax.Option{Key: locationKey, Value: d.Location})
 	}
 	return t, nil
 }
@@ -202,6 +217,7 @@ func (c *catalog) Table(ctx context.Context, database, name string) (*syntax.Cre
 	}
 	properties := map[string]string{formatKey: strconv.Itoa(t.FormatVersion)}
 	maps.Copy(properties, t.Properties)
+	maps.DeleteFunc(properties, func(key, _ string) bool { return strings.HasPrefix(key, ledgerPrefix) })
 	fields, newest := t.Schema().Fields(), t.Schemas[0].HighestFieldID()
 	first := len(fields)
 	for first > 0 && fields[first-1].ID > newest && !fields[first-1].Required {
@@ -224,6 +240,9 @@ func (c *catalog) CreateTable(ctx context.Context, database string, t *syntax.Cr
 	if err != nil {
 		return err
 	}
+	// Otherwise each checkpoint would leave a metadata file behind for good.
+	const deletesMetadata = "write.metadata.delete-after-commit.enabled"
+	d.Properties[deletesMetadata] = cmp.Or(d.Properties[deletesMetadata], "true")
 	return c.visit(func(client *iceberg.Catalog) error {
 		_, err := client.Create(ctx, c.nameOf(database, t.Name[0]), d)
 		return err
@@ -234,6 +253,9 @@ func (c *catalog) AlterTable(ctx context.Context, database string, old, t *synta
 	d, err := definitionOf(t)
 	if err != nil {
 		return err
+	}
+	if d.Location != "" {
+		return errors.New("the location of a table cannot be changed: create another table")
 	}
 	added, set, removed := d.Schema.Fields()[len(old.Columns):], propertiesOf(t), []string(nil)
 	for key, was := range propertiesOf(old) {

@@ -91,7 +91,9 @@ func (t *table) Sink(overwrite bool) (*connect.Sink, error) {
 	return s, nil
 }
 
-func (t *table) Target() connect.Target { return connect.Target{HasRows: t.hasRows, Present: t.present} }
+func (t *table) Target() connect.Target {
+	return connect.Target{HasRows: t.hasRows, Present: t.present}
+}
 
 // hasRows takes a table that the sink has yet to create for empty.
 func (t *table) hasRows(ctx context.Context) (found bool, err error) {

@@ -56,9 +56,9 @@ func readScan(o *option.Values, branch string) (s iceberg.Scan) {
 			}
 		}
 	}
-	for _, key := range []string{"snapshot-id", startID, "tag"} {
-		if value, ok := o.All.Given[key]; ok && (value == "" || value == "0") {
-			o.Invalid(key, "that of a snapshot")
+	for _, key := range []string{"snapshot-id", startID} {
+		if o.IsSet(key) && s.Snapshot == 0 && o.All.Known[key] { // To the library, 0 is the current one.
+			o.Invalid(key, "the ID of a snapshot")
 		}
 	}
 	return s
@@ -165,8 +165,8 @@ func literalOf(t ice.Type, x vector.Value) ice.Literal {
 
 // Describe implements connect.Describer.
 func (t *table) Describe(ctx context.Context) ([]types.Field, []string, error) {
-	if t.name == "" {
-		return nil, nil, errors.New("a table without columns needs the option 'catalog-table'")
+	if t.Options["catalog-database"] == "" || t.Options["catalog-table"] == "" {
+		return nil, nil, errors.New("that needs the options 'catalog-database' and 'catalog-table'")
 	}
 	loaded, err := t.server.load(ctx, t.database, t.name)
 	if err != nil {
