@@ -152,6 +152,12 @@ func TestMySQLScansAndLookups(t *testing.T) {
 			} {
 				run(t, tables+query, want...)
 			}
+			db.Exec("CREATE USER " + db.Name + "@'127.0.0.1'; GRANT SELECT (team) ON users TO " + db.Name + "@'127.0.0.1'")
+			run(t, batch+"CREATE TABLE x (team INT)"+db.jdbc("users", "username="+db.Name)+"SELECT COUNT(*) FROM x", "+I 2500")
+			if db.Version != "mariadb" { // which makes no certificates itself
+				run(t, "CREATE TABLE x (h INT)"+db.jdbc("hours?sslMode=VERIFY_CA&trustCertificateKeyStoreUrl=file:"+
+					db.Query("SELECT @@datadir")[0]+"ca.pem")+"SELECT * FROM x", "+I 5")
+			}
 			for declaration, want := range map[string]string{
 				"(nope INT)" + db.jdbc("users"):                     "no column `nope` among `id`, `name`",
 				"(id TINYINT)" + db.jdbc("users"):                   "declare it as INT",

@@ -81,8 +81,8 @@ type Table struct {
 	Schema, Name string
 	Engine       string // "" for a view
 	Columns      []Column
-	Key          []int   // the columns of the primary key
-	UniqueKeys   [][]int // those of all unique indexes, with the primary key; -1 stands for an expression
+	Key          []int   // the columns of the primary key, if the user may see them all
+	UniqueKeys   [][]int // those of all unique indexes, with the primary key; -1 is an expression or a hidden column
 }
 
 // ErrNoTable is wrapped by the error of Describe for a table that the user cannot see.
@@ -125,6 +125,9 @@ func (c *Conn) Describe(ctx context.Context, schema, name string) (*Table, error
 		if part[0] == "PRIMARY" {
 			t.Key = t.UniqueKeys[last]
 		}
+	}
+	if slices.Contains(t.Key, -1) {
+		t.Key = nil
 	}
 	return t, err
 }
