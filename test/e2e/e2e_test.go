@@ -25,6 +25,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/flink-go/flink-go/internal/testkit/icebergtest"
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/internal/testkit/programs"
 	"github.com/flink-go/flink-go/test/chaos/machine"
@@ -49,6 +50,7 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
+	defer icebergtest.Stop()
 	return m.Run()
 }
 
