@@ -25,7 +25,8 @@ UPDATES_PER_KEY = 4
 COLUMNS = "id BIGINT NOT NULL, n BIGINT, customer INT, price DECIMAL(12, 2), status STRING, code STRING"
 # Keys come in random order. The values are hashes of the row's number n, so every run has the same input.
 ROWS = """SELECT (hash(n, 1) % {keys})::BIGINT AS id, n, (hash(n, 2) % 200000)::INT AS customer,
-  ((hash(n, 3) % 100000) / 100)::DECIMAL(12, 2) AS price, 'status ' || hash(n, 4) % 7 AS status, md5(n::TEXT)[:20] AS code
+  ((hash(n, 3) % 100000) / 100)::DECIMAL(12, 2) AS price, 'status ' || hash(n, 4) % 7 AS status,
+  md5(n::TEXT)[:20] AS code
 FROM range({keys} * %d) AS r (n)""".replace("%d", str(UPDATES_PER_KEY))
 
 
@@ -40,13 +41,16 @@ class Upserts:
 
     def script(self, query, data, format, sink):
         table = f"lake.{self.namespace}.{self.table}"
-        catalog = f"CREATE CATALOG lake WITH ('type' = 'iceberg', 'catalog-type' = 'rest', 'uri' = '{self.args.uri}');\n"
-        files = f"CREATE TABLE files ({COLUMNS}) WITH ('connector' = 'filesystem', 'path' = '{{}}', 'format' = '{{}}');\n"
+        catalog = ("CREATE CATALOG lake WITH ('type' = 'iceberg', 'catalog-type' = 'rest', "
+                   f"'uri' = '{self.args.uri}');\n")
+        files = (f"CREATE TABLE files ({COLUMNS})\n"
+                 "WITH ('connector' = 'filesystem', 'path' = '{}', 'format' = '{}');\n")
         if query == "export":
-            return (f"SET 'execution.runtime-mode' = 'batch';\n{catalog}{files.format(self.args.work / 'export', 'parquet')}"
-                    f"INSERT INTO files SELECT * FROM {table};\n")
+            return (f"SET 'execution.runtime-mode' = 'batch';\n{catalog}"
+                    f"{files.format(self.args.work / 'export', 'parquet')}INSERT INTO files SELECT * FROM {table};\n")
         start = (f"SET 'execution.checkpointing.interval' = '{self.args.interval}';\n"
-                 f"SET 'execution.checkpointing.dir' = '{(self.args.work / 'checkpoints').as_uri()}';\n" + files.format(data, "csv"))
+                 f"SET 'execution.checkpointing.dir' = '{(self.args.work / 'checkpoints').as_uri()}';\n"
+                 + files.format(data, "csv"))
         if query == "input":
             return f"{start}CREATE TABLE sink ({COLUMNS}) WITH ({sink});\nINSERT INTO sink SELECT * FROM files;\n"
         return (f"{start}{catalog}CREATE TABLE IF NOT EXISTS {table} ({COLUMNS}, PRIMARY KEY (id) NOT ENFORCED)\n"
@@ -63,7 +67,8 @@ class Upserts:
 
 def check(db, keys, relation):
     wanted = f"(FROM ({ROWS.format(keys=keys)}) QUALIFY n = max(n) OVER (PARTITION BY id))"
-    wrong = db.execute(f"(FROM {wanted} EXCEPT ALL FROM {relation}) UNION ALL (FROM {relation} EXCEPT ALL FROM {wanted})").fetchone()
+    wrong = db.execute(f"(FROM {wanted} EXCEPT ALL FROM {relation}) UNION ALL "
+                       f"(FROM {relation} EXCEPT ALL FROM {wanted})").fetchone()
     if wrong:
         raise sqlbench.Failed(f"the table has too few or too many of the row {wrong}")
 
@@ -115,8 +120,10 @@ def main():
     print(f"ten times the keys take {ours / tenth:.1f} times the CPU time")
     if os.environ.get("FLINK_HOME"):
         os.environ["FLINK_CLASSPATH"] = subprocess.check_output([SERVER, "flink"], text=True)
-        os.environ["FLINK_JAVA_OPTS"] = os.environ.get("FLINK_JAVA_OPTS", "") + " --add-opens=java.base/java.nio=ALL-UNNAMED"
-        print(f"flink-go writes {measure(suite, db, sqlbench.Flink, args.keys) / ours:.1f} times Flink's rows per CPU second")
+        opens = "--add-opens=java.base/java.nio=ALL-UNNAMED "
+        os.environ["FLINK_JAVA_OPTS"] = opens + os.environ.get("FLINK_JAVA_OPTS", "")
+        theirs = measure(suite, db, sqlbench.Flink, args.keys)
+        print(f"flink-go writes {theirs / ours:.1f} times Flink's rows per CPU second")
 
 
 if __name__ == "__main__":

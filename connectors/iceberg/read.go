@@ -58,7 +58,8 @@ func (r *read) require(holds bool, format string, args ...any) {
 
 // choose notes an option that chooses a snapshot, for Appends if streams and else for Table.
 func (r *read) choose(option string, streams bool) {
-	r.require(r.streams == streams, "%s is an option of %s", option, map[bool]string{true: "Appends", false: "Table"}[streams])
+	r.require(r.streams || !streams, "%s is an option of Appends", option)
+	r.require(streams || !r.streams, "%s is an option of Table", option)
 	r.require(r.start == "", "%s does not go with %s", option, r.start)
 	r.start = option
 }

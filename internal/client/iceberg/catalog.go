@@ -232,7 +232,7 @@ func (t *Table) next(answer *tableAnswer) (*Table, error) {
 
 // refusal returns an error about the table that no restart cures.
 func (t *Table) refusal(format string, args ...any) error {
-	return stream.Permanent(fmt.Errorf("Iceberg table %s: %w", t.Name, fmt.Errorf(format, args...))) //nolint:staticcheck // a name
+	return stream.Permanent(fmt.Errorf("table %s: %w", t.Name, fmt.Errorf(format, args...)))
 }
 
 // Reload returns the current version.

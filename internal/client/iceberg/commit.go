@@ -63,14 +63,18 @@ func (t *Table) Commit(ctx context.Context, c Change) (*Table, error) {
 			setRef[key] = value
 		}
 	}
-	next, err := t.update(ctx, requirements, append(updates, object{"action": "add-snapshot", "snapshot": p.snapshot}, setRef))
+	updates = append(updates, object{"action": "add-snapshot", "snapshot": p.snapshot}, setRef)
+	next, err := t.update(ctx, requirements, updates)
 	if !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnknownOutcome) {
 		return next, err
 	}
 	// A conflict is no proof either: a proxy may have repeated a request that had succeeded.
-	if current, loadErr := t.Reload(ctx); loadErr == nil && current.Snapshot(p.snapshot.ID) != nil {
+	switch current, loadErr := t.Reload(ctx); {
+	case loadErr != nil:
+		return nil, fmt.Errorf("%w: after %q: %w", ErrUnknownOutcome, err.Error(), loadErr)
+	case current.Snapshot(p.snapshot.ID) != nil:
 		return current, nil
-	} else if loadErr == nil && errors.Is(err, ErrConflict) {
+	case errors.Is(err, ErrConflict):
 		p.discard(ctx)
 	}
 	return nil, err
@@ -294,7 +298,8 @@ func (p *producer) summarize() {
 		if p.parent != nil {
 			before, err = strconv.ParseInt(p.parent.Summary["total-"+what], 10, 64)
 		}
-		if total := before + counts["added-"+what] - counts["deleted-"+what] - counts["removed-"+what]; err == nil && total >= 0 {
+		total := before + counts["added-"+what] - counts["deleted-"+what] - counts["removed-"+what]
+		if err == nil && total >= 0 {
 			summary["total-"+what] = strconv.FormatInt(total, 10)
 		}
 	}

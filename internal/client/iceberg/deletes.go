@@ -255,7 +255,8 @@ func (t *Table) readVector(ctx context.Context, f *DataFile) (positions *roaring
 		return nil, err
 	}
 	if n := positions.GetCardinality(); int64(n) != f.Rows {
-		return nil, fmt.Errorf("the deletion vector at byte %d has %d positions, and its manifest says %d", f.Offset, n, f.Rows)
+		return nil, fmt.Errorf("the deletion vector at byte %d has %d positions, and its manifest says %d",
+			f.Offset, n, f.Rows)
 	}
 	return positions, nil
 }

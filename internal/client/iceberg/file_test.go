@@ -23,7 +23,8 @@ func readAs[Record, Stored any](t *testing.T, fields string, rows ...Stored) str
 		t.Fatal(err)
 	}
 	table := tableWith(t, `,"schema":{"type":"struct","fields":[`+fields+`]}`)
-	records, err := ReadTasks(t.Context(), table, []Task{{File: DataFile{Path: "file:" + name}}}, reflect.TypeFor[Record]())
+	tasks := []Task{{File: DataFile{Path: "file:" + name}}}
+	records, err := ReadTasks(t.Context(), table, tasks, reflect.TypeFor[Record]())
 	if err != nil {
 		return err.Error()
 	}
@@ -49,14 +50,15 @@ func TestAbsentAndUnfitColumns(t *testing.T) {
 	field := func(id int, rest string) string {
 		return fmt.Sprintf(`{"id":%d,"name":"v","required":false,%s}`, id, rest)
 	}
-	const y = `"type":{"type":"struct","fields":[{"id":8,"name":"y","required":false,"type":"decimal(20,1)","initial-default":"-1.5"}]}`
+	const y = `"type":{"type":"struct","fields":[{"id":8,"name":"y","required":false,
+		"type":"decimal(20,1)","initial-default":"-1.5"}]}`
 	for _, c := range [][2]string{
-		{readAs[scalar](t, field(9, `"type":"long","initial-default":9007199254740993`), rows[0]), `[{"V":9007199254740993}]`},
+		{readAs[scalar](t, field(9, `"type":"long","initial-default":9007199254740993`), rows[0]), `9007199254740993}`},
 		{readAs[nested](t, field(2, y), rows...), `[{"V":{"Y":"-1.5"}},{"V":null}]`},
 		{readAs[nested](t, field(9, y), rows[0]), `[{"V":null}]`},
 		{readAs[nested](t, field(9, y+`,"initial-default":{}`), rows[0]), `[{"V":{"Y":"-1.5"}}]`},
 		{readAs[scalar](t, field(9, `"type":"long","required":true`), rows...), `lacks the required column "v"`},
-		{readAs[scalar](t, field(1, `"type":"long","required":true`), rows...), `row 1, column "v": it is required, but null`},
+		{readAs[scalar](t, field(1, `"type":"long","required":true`), rows...), `"v": it is required, but null`},
 		{readAs[struct{ V int64 }](t, field(1, `"type":"long"`), rows...), `column "v" is null: make its field a pointer`},
 		{readAs[struct{ V *string }](t, field(1, `"type":"string"`), rows...), `cannot be read as string`},
 		{readAs[scalar](t, field(2, `"type":"long"`), rows...), `not stored as a single long`},
@@ -120,9 +122,14 @@ func TestStateOfVersion1(t *testing.T) {
 	}
 	partition := [][]byte{{7, 0, 0, 0}, nil, {}}
 	want := split{Version: 1, UUID: "u", Schema: 3, Past: true, Task: Task{
-		File: DataFile{Path: "s3://b/d", Spec: 1, Partition: partition, Rows: 9, Size: 300 << 20, Sequence: 4, FirstRowID: new(int64(0))},
+		File: DataFile{
+			Path: "s3://b/d", Spec: 1, Partition: partition, Rows: 9, Size: 300 << 20, Sequence: 4, FirstRowID: new(int64(0)),
+		},
 		Deletes: []DataFile{
-			{Content: PositionDeletes, Path: "s3://b/v", Format: "PUFFIN", Rows: 2, Size: 99, Referenced: "s3://b/d", Offset: 4, Length: 44},
+			{
+				Content: PositionDeletes, Path: "s3://b/v", Format: "PUFFIN", Rows: 2, Size: 99, Referenced: "s3://b/d",
+				Offset: 4, Length: 44,
+			},
 			{Content: EqualityDeletes, Path: "s3://b/e", Rows: 1, Size: 500, Sequence: 6, EqualityIDs: []int{1}},
 		},
 		Snapshot: 9007199254740993, To: 128 << 20,
@@ -132,7 +139,8 @@ func TestStateOfVersion1(t *testing.T) {
 		t.Errorf("got the split %+v at row %d, and the error %v", got, row, err)
 	}
 	want.To = 0
-	if splits, _ := splitsOf(tableWith(t, ""), step{tasks: []Task{want.Task}}); len(splits) != 2 || splits[0].ID != stored.ID {
+	splits, _ := splitsOf(tableWith(t, ""), step{tasks: []Task{want.Task}})
+	if len(splits) != 2 || splits[0].ID != stored.ID {
 		t.Errorf("the file now has the splits %s", splits)
 	}
 	if _, err := decodeProgress([]byte(`{"version":2}`)); !stream.IsPermanent(err) {

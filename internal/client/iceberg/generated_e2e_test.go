@@ -156,9 +156,9 @@ func (h *history) value(f ice.NestedField) any {
 	case ice.BinaryType:
 		return pick(h, "", "00", "FF80")
 	case ice.DecimalType:
-		unscaled := new(big.Rat)
-		unscaled.SetString(pick(h, "0", "-129", "128", "-"+strings.Repeat("8", t.Precision()-1)) + fmt.Sprint("e-", t.Scale()))
-		return unscaled.FloatString(t.Scale())
+		unscaled := pick(h, "0", "-129", "128", "-"+strings.Repeat("8", t.Precision()-1))
+		number, _ := new(big.Rat).SetString(fmt.Sprint(unscaled, "e-", t.Scale()))
+		return number.FloatString(t.Scale())
 	case ice.TimeType:
 		return plain(t, reflect.ValueOf(at.Sub(at.Truncate(24*time.Hour))))
 	}
@@ -226,7 +226,9 @@ func (h *history) evolve() {
 	f := pick(h, fields[1:]...)
 	name, _ := schema.FindColumnName(f.ID)
 	h.changedEntries = h.changedEntries || strings.Contains(name, ".element") || strings.Contains(name, ".value")
-	wider := map[string]string{"int": "long", "float": "double", "decimal(9, 2)": "decimal(12,2)", "decimal(18, 0)": "decimal(25,0)"}
+	wider := map[string]string{
+		"int": "long", "float": "double", "decimal(9, 2)": "decimal(12,2)", "decimal(18, 0)": "decimal(25,0)",
+	}
 	_, isStruct := f.Type.(*ice.StructType)
 	added := h.field(0)
 	args := op{"name": added.Name, "type": added.Type.String()}
@@ -326,8 +328,11 @@ func nodeOf(f ice.NestedField) (node parquet.Node) {
 func (f *fixture) copyOf(task iceberg.Task) iceberg.DataFile {
 	var out bytes.Buffer
 	root := nodeOf(ice.NestedField{Type: new(f.table.Schema().AsStruct()), Required: true})
-	w := parquet.NewWriter(&out, parquet.NewSchema("table", root), parquet.DataPageVersion(1), parquet.MaxRowsPerRowGroup(4))
-	file := iceberg.DataFile{Path: f.table.DataLocation(uuid.NewString()), Spec: task.File.Spec, Partition: task.File.Partition}
+	w := parquet.NewWriter(&out, parquet.NewSchema("table", root), parquet.DataPageVersion(1),
+		parquet.MaxRowsPerRowGroup(4))
+	file := iceberg.DataFile{
+		Path: f.table.DataLocation(uuid.NewString()), Spec: task.File.Spec, Partition: task.File.Partition,
+	}
 	f.each(&task, f.table.Schema().Fields(), func(row parquet.Row, _ int64) {
 		file.Rows += int64(must(w.WriteRows([]parquet.Row{row})))
 	})
@@ -359,7 +364,8 @@ func goType(t ice.Type) reflect.Type {
 		var fields []reflect.StructField
 		for i, f := range t.FieldList {
 			tag := reflect.StructTag(fmt.Sprintf("iceberg:%q", f.Name))
-			fields = append(fields, reflect.StructField{Name: fmt.Sprint("F", i), Type: reflect.PointerTo(goType(f.Type)), Tag: tag})
+			fields = append(fields,
+				reflect.StructField{Name: fmt.Sprint("F", i), Type: reflect.PointerTo(goType(f.Type)), Tag: tag})
 		}
 		return reflect.StructOf(fields)
 	case *ice.ListType:
@@ -409,7 +415,8 @@ func plain(t ice.Type, pointer reflect.Value) any {
 	switch v := v.Interface().(type) {
 	case time.Time:
 		const layout = "2006-01-02T15:04:05.999999"
-		return v.Format(map[string]string{"date": time.DateOnly, "timestamp": layout, "timestamptz": layout + "-07:00"}[t.String()])
+		layouts := map[string]string{"date": time.DateOnly, "timestamp": layout, "timestamptz": layout + "-07:00"}
+		return v.Format(layouts[t.String()])
 	case time.Duration:
 		return time.Time{}.Add(v).Format("15:04:05.999999")
 	case []byte:
@@ -423,7 +430,8 @@ func plain(t ice.Type, pointer reflect.Value) any {
 }
 
 func (f *fixture) read(conditions ...iceberg.Condition) []reflect.Value {
-	return must(iceberg.ReadTasks(f.ctx, f.table, f.plan(conditions...), goType(new(f.table.Schema().AsStruct())), conditions...))
+	record := goType(new(f.table.Schema().AsStruct()))
+	return must(iceberg.ReadTasks(f.ctx, f.table, f.plan(conditions...), record, conditions...))
 }
 
 func (f *fixture) render(records []reflect.Value) []string {
@@ -437,7 +445,8 @@ func (f *fixture) render(records []reflect.Value) []string {
 func (h *history) check() {
 	records := h.read()
 	ours := h.render(records)
-	if len(records) != len(h.ids) || slices.ContainsFunc(records, func(r reflect.Value) bool { return !h.ids[r.Field(0).Elem().Int()] }) {
+	unknown := func(r reflect.Value) bool { return !h.ids[r.Field(0).Elem().Int()] }
+	if len(records) != len(h.ids) || slices.ContainsFunc(records, unknown) {
 		h.t.Errorf("read %d rows, want the IDs %v", len(records), h.ids)
 	}
 	icebergtest.Equal(h.t, "Java", h.Java(h.t, h.name), ours)

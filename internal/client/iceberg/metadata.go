@@ -111,7 +111,8 @@ func parseMetadata(text []byte) (Metadata, error) {
 	}
 	if stored.Specs == nil {
 		stored.Specs = append(stored.Specs, new(ice.PartitionSpec))
-		if err := json.Unmarshal(fmt.Appendf(nil, `{"spec-id":0,"fields":%s}`, stored.OnlySpec), stored.Specs[0]); err != nil {
+		spec := fmt.Appendf(nil, `{"spec-id":0,"fields":%s}`, stored.OnlySpec)
+		if err := json.Unmarshal(spec, stored.Specs[0]); err != nil {
 			return m, fmt.Errorf("read its partition spec: %w", err)
 		}
 	}

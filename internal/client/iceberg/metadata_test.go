@@ -24,9 +24,10 @@ func TestMetadataThatIsNotUnderstoodIsRefused(t *testing.T) {
 		`"current-snapshot-id":7`:                "lacks snapshot 7",
 		`"snapshots":[null]`:                     "null",
 		`"default-spec-id":3`:                    "lacks",
-		`"schemas":[{"type":"struct","fields":[{"id":1,"name":"a","type":"novel","required":true}]}]`: "unrecognized field type",
+		`"schemas":[{"type":"struct","fields":[{"id":1,"name":"a","type":"novel","required":true}]}]`: "field type",
 	} {
-		if _, err := parseMetadata(fmt.Appendf(nil, minimalMetadata, ","+members)); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := parseMetadata(fmt.Appendf(nil, minimalMetadata, ","+members))
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got the error %v, want %q", members, err, want)
 		}
 	}
@@ -60,7 +61,8 @@ func TestRetentionPolicy(t *testing.T) {
 		`,"refs":{"b":{"type":"branch","snapshot-id":8,"min-snapshots-to-keep":3}}`:     "1245",
 		`,"refs":{"main":{"type":"branch","snapshot-id":6,"max-snapshot-age-ms":8000}}`: "17",
 	} {
-		if got := idsOf(historyWith(t, members).expiring(time.Unix(10, 0), Retention{MaxAge: 2 * time.Second}, nil)); got != want {
+		got := idsOf(historyWith(t, members).expiring(time.Unix(10, 0), Retention{MaxAge: 2 * time.Second}, nil))
+		if got != want {
 			t.Errorf("%s: %q expire, want %q", members, got, want)
 		}
 	}

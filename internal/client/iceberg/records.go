@@ -204,7 +204,9 @@ type assembler struct {
 type assemblerBuilder struct{ columns int }
 
 // build matches a Go type with a field, and returns the part of the field's type that it uses.
-func (b *assemblerBuilder) build(t reflect.Type, f ice.NestedField, defined, repeats int) (*assembler, ice.Type, error) {
+func (b *assemblerBuilder) build(
+	t reflect.Type, f ice.NestedField, defined, repeats int,
+) (*assembler, ice.Type, error) {
 	if !f.Required {
 		defined++
 	}

@@ -172,7 +172,8 @@ func (c *Catalog) fetchToken(ctx context.Context, s *session) error {
 		Token   string      `json:"access_token"`
 		Seconds json.Number `json:"expires_in"`
 	}
-	address, anonymous := cmp.Or(s.properties["oauth2-server-uri"], s.base()+"/oauth/tokens"), &session{properties: s.properties}
+	address := cmp.Or(s.properties["oauth2-server-uri"], s.base()+"/oauth/tokens")
+	anonymous := &session{properties: s.properties}
 	err := withRetries(ctx, func() error { return c.send(ctx, anonymous, http.MethodPost, address, form, &answer) })
 	switch {
 	case statusOf(err) == http.StatusBadRequest: // OAuth2's status for most refusals
@@ -231,7 +232,8 @@ type statusError struct {
 }
 
 func (e *statusError) Error() string {
-	return strings.TrimSuffix(fmt.Sprintf("the server answered %d %s: %s", e.status, http.StatusText(e.status), e.message), ": ")
+	text := fmt.Sprintf("the server answered %d %s: %s", e.status, http.StatusText(e.status), e.message)
+	return strings.TrimSuffix(text, ": ")
 }
 
 // statusOf returns 0 if the request got no answer.

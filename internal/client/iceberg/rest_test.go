@@ -50,10 +50,12 @@ func (c *fakeCatalog) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case c.revoked || r.Header.Get("Authorization") != fmt.Sprint("Bearer token", c.tokens):
 		answer(401, `{"error":{"message":"refused: %s"}}`, r.Header.Get("Authorization"))
 	case path == "/v1/config":
-		answer(200, `{"defaults":{"prefix":"x"},"overrides":{"prefix":"in/%s","namespace-separator":"%%2E"}}`, r.FormValue("warehouse"))
+		answer(200, `{"defaults":{"prefix":"x"},"overrides":{"prefix":"in/%s","namespace-separator":"%%2E"}}`,
+			r.FormValue("warehouse"))
 	case path == "/v1/in/w/namespaces/a%2Eb%20c/tables" && r.Header.Get("Realm") == "r":
 		page := r.FormValue("pageToken")
-		answer(200, `{"identifiers":[{"name":"t%s"}],"next-page-token":%s}`, page, map[string]string{"": `"&2"`, "&2": "null"}[page])
+		answer(200, `{"identifiers":[{"name":"t%s"}],"next-page-token":%s}`,
+			page, map[string]string{"": `"&2"`, "&2": "null"}[page])
 	case r.Method == http.MethodPost:
 		c.commits++
 		c.commit(w)
@@ -112,7 +114,8 @@ func TestRefusalsKeepSecrets(t *testing.T) {
 		}
 	}
 	for _, uri := range []string{"", "thrift://localhost:9083", "localhost:8181", "http://me:hunter2@localhost"} {
-		if err := (Config{Properties: map[string]string{"uri": uri}}).Check(); err == nil || strings.Contains(err.Error(), "hunter2") {
+		err := Config{Properties: map[string]string{"uri": uri}}.Check()
+		if err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("the uri %q gives the error %v", uri, err)
 		}
 	}

@@ -190,7 +190,8 @@ func (s *Scan) advance(ctx context.Context, t *Table, p progress) (next step, er
 			return next, err
 		case removes && !s.SkipOverwrites:
 			return next, t.refusal("snapshot %d removes or updates rows, and a stream can only deliver appended ones: "+
-				"read the table as a bounded source, or set the option that skips overwrites", snapshot.ID)
+				"read the table as a bounded source, or leave such commits out with SkipOverwrites in Go, or "+
+				"'streaming-skip-overwrite-snapshots' in SQL", snapshot.ID)
 		case removes:
 			added, next.skipped = nil, append(next.skipped, snapshot)
 			next.after.Removed++

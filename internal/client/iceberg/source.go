@@ -173,7 +173,8 @@ func (s *Scan) resume(rt *stream.RuntimeContext, t *Table, found func(...stream.
 		return p, nil
 	}
 	// Subtask 0 can restart alone. Without a checkpoint it would choose another snapshot, while the others keep the splits
-	// of this one. So none is reported before a checkpoint has the start, which an empty listing makes the runtime ask for.
+	// of this one. So none is reported before a checkpoint has the start, which an empty listing makes the runtime
+	// ask for.
 	start := &durableStart{stored: make(chan struct{})}
 	key := startKeyOf(rt)
 	defer starts.Delete(key)

@@ -48,7 +48,8 @@ func TestCatalogTakesNamesAsText(t *testing.T) {
 	wantIs(t, c.CreateNamespace(f.ctx, inner, nil), iceberg.ErrExists)
 	must(0, c.Rename(f.ctx, f.table.Name, name))
 	wantIs(t, errorOf(f.table.Reload(f.ctx)), iceberg.ErrNotFound)
-	got := text([]any{must(c.Namespaces(f.ctx, top)), must(c.Tables(f.ctx, inner)), must(c.Namespace(f.ctx, inner))["comment"]})
+	got := text([]any{must(c.Namespaces(f.ctx, top)), must(c.Tables(f.ctx, inner)),
+		must(c.Namespace(f.ctx, inner))["comment"]})
 	if want := text([]any{[]any{inner}, []any{name.Table}, "c"}); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -70,7 +71,8 @@ func TestPlanLeavesOutFiles(t *testing.T) {
 	for i := range 3 {
 		f.java("append", op{"rows": itemRows(30*i, 30*i+30)})
 	}
-	kind, id := iceberg.Condition{Column: "kind", Low: "k1", High: "k1"}, iceberg.Condition{Column: "id", Low: 40, High: 50}
+	kind := iceberg.Condition{Column: "kind", Low: "k1", High: "k1"}
+	id := iceberg.Condition{Column: "id", Low: 40, High: 50}
 	got := []int{len(f.plan()), len(f.plan(kind)), len(f.plan(id)), len(f.plan(kind, id))}
 	if !slices.Equal(got, []int{9, 3, 3, 1}) {
 		t.Errorf("planned %v files", got)
@@ -140,7 +142,8 @@ func TestRowIDsSurviveCommits(t *testing.T) {
 }
 
 func (f *fixture) storedFiles() (names []string) {
-	must(0, filepath.WalkDir(strings.TrimPrefix(f.table.Location, "file://"), func(name string, d fs.DirEntry, err error) error {
+	dir := strings.TrimPrefix(f.table.Location, "file://")
+	must(0, filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() && !strings.HasSuffix(name, ".json") {
 			names = append(names, name)
 		}
@@ -166,7 +169,8 @@ func TestFilesDoNotPileUp(t *testing.T) {
 			}
 		}
 		f.Want(t, f.name, icebergtest.Rows(t, itemRows(30, 60)...))
-		icebergtest.Equal(t, "the tag", f.Do(t, f.name, "read", op{"snapshot": tagged}), icebergtest.Rows(t, itemRows(0, 60)...))
+		icebergtest.Equal(t, "the tag", f.Do(t, f.name, "read", op{"snapshot": tagged}),
+			icebergtest.Rows(t, itemRows(0, 60)...))
 		icebergtest.Equal(t, "the parent", f.Do(t, f.name, "read", op{"snapshot": f.table.Head("").Parent}),
 			icebergtest.Rows(t, itemRows(29, 60)...))
 	}
@@ -200,13 +204,16 @@ func TestLostAnswerOfACommit(t *testing.T) {
 	table := f.through(nil, func(r *http.Response) error {
 		if r.Request.Method == http.MethodPost {
 			down.Store(true)
-			r.StatusCode = http.StatusServiceUnavailable
+			r.StatusCode = http.StatusConflict
 		} else if down.Load() {
 			r.StatusCode = http.StatusTeapot
 		}
 		return nil
 	})
-	wantIs(t, errorOf(table.Commit(f.ctx, f.deletion([]int64{3}))), iceberg.ErrUnknownOutcome)
+	_, err := table.Commit(f.ctx, f.deletion([]int64{3}))
+	if !errors.Is(err, iceberg.ErrUnknownOutcome) || errors.Is(err, iceberg.ErrConflict) {
+		t.Errorf("a conflict that cannot be verified gives the error %v", err)
+	}
 	f.Want(t, f.name, icebergtest.Rows(t, itemRows(4, 9)...))
 }
 
@@ -262,9 +269,12 @@ at = datetime.datetime(1969, 12, 31, 23, 59, 59, 5000)
 rows = [{"id": i, "kind": "k", "at": at, "tags": [i, None]} for i in range(3)]
 table.append(pa.Table.from_pylist(rows, table.schema().as_arrow()))
 table.delete("id = 1")
-table.transaction().set_properties({"schema.name-mapping.default": table.schema().name_mapping.model_dump_json()}).commit_transaction()
-columns = {"tags": pa.array([[7], []], pa.list_(pa.int16())), "id": pa.array([7, 8], pa.int32()), "at": pa.array([at, None])}
-pq.write_table(pa.table(columns), `+text(imported)+`, use_deprecated_int96_timestamps=True, use_compliant_nested_type=False)`)
+mapping = table.schema().name_mapping.model_dump_json()
+table.transaction().set_properties({"schema.name-mapping.default": mapping}).commit_transaction()
+columns = {"tags": pa.array([[7], []], pa.list_(pa.int16())), "id": pa.array([7, 8], pa.int32()),
+           "at": pa.array([at, None])}
+pq.write_table(pa.table(columns), `+text(imported)+`, use_deprecated_int96_timestamps=True,
+               use_compliant_nested_type=False)`)
 	f.reload()
 	f.commit(iceberg.Change{Add: []iceberg.DataFile{
 		{Path: imported, Partition: [][]byte{[]byte("hive")}, Rows: 2, Size: must(os.Stat(imported)).Size()},

@@ -1,4 +1,4 @@
-"""Reads Iceberg tables with PyIceberg and DuckDB. Each line of the input is a request, and gets a line as its answer."""
+"""Reads Iceberg tables with PyIceberg and DuckDB. Each line of the input is a request, and gets an answer."""
 
 import datetime
 import functools
@@ -44,7 +44,8 @@ def plain(kind, value):
         return [plain(kind.element_type, v) for v in value]
     if isinstance(kind, types.MapType):
         pairs = list(value.items() if isinstance(value, dict) else value)
-        return {"keys": [plain(kind.key_type, k) for k, _ in pairs], "values": [plain(kind.value_type, v) for _, v in pairs]}
+        keys = [plain(kind.key_type, k) for k, _ in pairs]
+        return {"keys": keys, "values": [plain(kind.value_type, v) for _, v in pairs]}
     if isinstance(kind, types.UUIDType):
         return str(uuid.UUID(bytes=value) if isinstance(value, bytes) else value)
     if isinstance(kind, types.DecimalType):

@@ -16,8 +16,10 @@ import org.apache.iceberg.*;
 import org.apache.iceberg.catalog.TableIdentifier;
 import org.apache.iceberg.data.*;
 import org.apache.iceberg.data.Record;
+import org.apache.iceberg.data.parquet.GenericParquetReaders;
 import org.apache.iceberg.deletes.*;
 import org.apache.iceberg.encryption.EncryptedOutputFile;
+import org.apache.iceberg.expressions.Expressions;
 import org.apache.iceberg.io.*;
 import org.apache.iceberg.jdbc.JdbcCatalog;
 import org.apache.iceberg.rest.*;
@@ -30,8 +32,9 @@ public class IcebergServer extends HttpServlet {
   static final JdbcCatalog catalog = new JdbcCatalog();
 
   public static void main(String[] args) throws Exception {
-    var properties = new HashMap<>(Map.of("uri", "jdbc:sqlite:" + args[0] + "/catalog.db?synchronous=off", "clients", "1",
-        "warehouse", "file://" + args[0] + "/warehouse", "io-impl", Files.class.getName(), "jdbc.schema-version", "V1"));
+    var properties = new HashMap<>(Map.of("uri", "jdbc:sqlite:" + args[0] + "/catalog.db?synchronous=off",
+        "clients", "1", "warehouse", "file://" + args[0] + "/warehouse", "io-impl", Files.class.getName(),
+        "jdbc.schema-version", "V1"));
     if (args.length > 2 && !args[2].isEmpty()) {
       properties.putAll(Map.of("s3.endpoint", args[2], "s3.path-style-access", "true", "client.region", "us-east-1",
           "s3.access-key-id", "test", "s3.secret-access-key", "testtest"));
@@ -56,7 +59,7 @@ public class IcebergServer extends HttpServlet {
     public Map<String, String> properties() { return Map.of(); }
 
     synchronized FileIO s3() {
-      if (!properties.containsKey("s3.endpoint")) throw new IllegalArgumentException("the catalog was started without ICEBERG_S3");
+      if (!properties.containsKey("s3.endpoint")) throw new IllegalArgumentException("ICEBERG_S3 was not set");
       if (s3 == null) s3 = CatalogUtil.loadFileIO("org.apache.iceberg.aws.s3.S3FileIO", properties, null);
       return s3;
     }
@@ -141,17 +144,20 @@ public class IcebergServer extends HttpServlet {
       case "compact" -> compact(table);
       case "expire" -> table.expireSnapshots().expireOlderThan(System.currentTimeMillis() + 1).commit();
       case "rewrite-manifests" -> table.rewriteManifests().clusterBy(file -> 0).commit();
-      case "truncate" -> table.newDelete().deleteFromRowFilter(org.apache.iceberg.expressions.Expressions.alwaysTrue()).commit();
+      case "truncate" -> table.newDelete().deleteFromRowFilter(Expressions.alwaysTrue()).commit();
       case "rollback" -> table.manageSnapshots().rollbackTo(request.get("snapshot").asLong()).commit();
-      case "tag" -> table.manageSnapshots().createTag(request.get("name").asText(), table.currentSnapshot().snapshotId()).commit();
+      case "tag" -> table.manageSnapshots()
+          .createTag(request.get("name").asText(), table.currentSnapshot().snapshotId()).commit();
       case "branch" -> table.manageSnapshots().createBranch(request.get("name").asText()).commit();
       case "add-column" -> { // "name" and "type", in the struct "parent", with the "default" of format 3
         var type = Types.fromPrimitiveString(request.get("type").asText());
-        var value = request.has("default") ? org.apache.iceberg.expressions.Expressions.lit(
+        var value = request.has("default") ? Expressions.lit(
             SingleValueParser.fromJson(type, request.get("default"))) : null;
-        table.updateSchema().addColumn(request.path("parent").asText(null), request.get("name").asText(), type, null, value).commit();
+        table.updateSchema()
+            .addColumn(request.path("parent").asText(null), request.get("name").asText(), type, null, value).commit();
       }
-      case "rename-column" -> table.updateSchema().renameColumn(request.get("name").asText(), request.get("to").asText()).commit();
+      case "rename-column" -> table.updateSchema()
+          .renameColumn(request.get("name").asText(), request.get("to").asText()).commit();
       case "drop-column" -> table.updateSchema().deleteColumn(request.get("name").asText()).commit();
       case "promote-column" -> table.updateSchema().makeColumnOptional(request.get("name").asText())
           .updateColumn(request.get("name").asText(), Types.fromPrimitiveString(request.get("type").asText())).commit();
@@ -161,7 +167,9 @@ public class IcebergServer extends HttpServlet {
     return answer;
   }
 
-  static EncryptedOutputFile newFile(Table table) { return OutputFileFactory.builderFor(table, 0, 0).build().newOutputFile(); }
+  static EncryptedOutputFile newFile(Table table) {
+    return OutputFileFactory.builderFor(table, 0, 0).build().newOutputFile();
+  }
 
   static GenericFileWriterFactory.Builder writers(Table table) { return new GenericFileWriterFactory.Builder(table); }
 
@@ -197,15 +205,17 @@ public class IcebergServer extends HttpServlet {
     var tasks = new TreeMap<String, FileScanTask>();
     table.newScan().planFiles().forEach(task -> tasks.put(task.file().location(), task));
     var loader = new BaseDeleteLoader(file -> table.io().newInputFile(file.location()));
-    var vectors = new BaseDVFileWriter(OutputFileFactory.builderFor(table, 0, 0).format(FileFormat.PUFFIN).build(), path -> {
-      var earlier = tasks.get(path).deletes().stream().filter(f -> f.content() == FileContent.POSITION_DELETES).toList();
+    var puffinFiles = OutputFileFactory.builderFor(table, 0, 0).format(FileFormat.PUFFIN).build();
+    var vectors = new BaseDVFileWriter(puffinFiles, path -> {
+      var earlier = tasks.get(path).deletes().stream()
+          .filter(f -> f.content() == FileContent.POSITION_DELETES).toList();
       return earlier.isEmpty() ? null : loader.loadPositionDeletes(earlier, path);
     });
     var writers = new HashMap<String, PositionDeleteWriter<Record>>();
     var wanted = new Schema(column, MetadataColumns.ROW_POSITION);
     for (var task : tasks.values()) {
       try (var inFile = org.apache.iceberg.parquet.Parquet.read(table.io().newInputFile(task.file())).project(wanted)
-          .createReaderFunc(type -> org.apache.iceberg.data.parquet.GenericParquetReaders.buildReader(wanted, type)).<Record>build()) {
+          .createReaderFunc(type -> GenericParquetReaders.buildReader(wanted, type)).<Record>build()) {
         for (var row : inFile) {
           if (!values.contains(row.get(0))) continue;
           var path = task.file().location();
@@ -231,11 +241,12 @@ public class IcebergServer extends HttpServlet {
     delta.commit();
   }
 
-  /** Writes the live rows again, in reverse order so that their positions change. It fails with 409 if it is overtaken. */
+  /** Writes the live rows again, in reverse order so that their positions change. */
   static void compact(Table table) throws IOException {
     var start = table.currentSnapshot();
     if (start == null) return;
-    var rewrite = table.newRewrite().validateFromSnapshot(start.snapshotId()).dataSequenceNumber(start.sequenceNumber());
+    var rewrite = table.newRewrite().validateFromSnapshot(start.snapshotId())
+        .dataSequenceNumber(start.sequenceNumber());
     var tasks = new ArrayList<FileScanTask>();
     table.newScan().useSnapshot(start.snapshotId()).planFiles().forEach(tasks::add);
     if (tasks.isEmpty()) return;
@@ -263,7 +274,9 @@ public class IcebergServer extends HttpServlet {
     switch (type.typeId()) {
       case STRUCT:
         var record = GenericRecord.create(type.asStructType());
-        for (int i = 0; i < record.size(); i++) record.set(i, fromJson(type.asStructType().fields().get(i).type(), node.get(i)));
+        for (int i = 0; i < record.size(); i++) {
+          record.set(i, fromJson(type.asStructType().fields().get(i).type(), node.get(i)));
+        }
         return record;
       case LIST:
         var list = new ArrayList<Object>();
@@ -272,7 +285,8 @@ public class IcebergServer extends HttpServlet {
       case MAP:
         var map = new LinkedHashMap<Object, Object>();
         for (int i = 0; i < node.get("keys").size(); i++) {
-          map.put(fromJson(type.asMapType().keyType(), node.get("keys").get(i)), fromJson(type.asMapType().valueType(), node.get("values").get(i)));
+          map.put(fromJson(type.asMapType().keyType(), node.get("keys").get(i)),
+              fromJson(type.asMapType().valueType(), node.get("values").get(i)));
         }
         return map;
       case FLOAT: return Float.parseFloat(node.asText());
@@ -305,7 +319,8 @@ public class IcebergServer extends HttpServlet {
       default:
         var holder = GenericRecord.create(Types.StructType.of(Types.NestedField.optional(1, "v", type)));
         holder.set(0, value);
-        return JSON.readTree(SingleValueParser.toJson(type, new InternalRecordWrapper(holder.struct()).wrap(holder).get(0, Object.class)));
+        var internal = new InternalRecordWrapper(holder.struct()).wrap(holder).get(0, Object.class);
+        return JSON.readTree(SingleValueParser.toJson(type, internal));
     }
   }
 }

@@ -20,12 +20,14 @@ install)
   echo "${packages[*]}" >"$TOP/python/ready"
   maven_file "$TOP/jars" "org.apache.iceberg:iceberg-core:$VERSION:jar:tests"
   maven_jars "$TOP/jars" org.apache.iceberg:iceberg-{core,data,parquet,aws,aws-bundle}":$VERSION" \
-    org.eclipse.jetty:jetty-servlet:11.0.26 org.xerial:sqlite-jdbc:3.54.1.0 org.apache.hadoop:hadoop-client-{api,runtime}:3.4.2 ;;
+    org.eclipse.jetty:jetty-servlet:11.0.26 org.xerial:sqlite-jdbc:3.54.1.0 \
+    org.apache.hadoop:hadoop-client-{api,runtime}:3.4.2 ;;
 start)
   ready || missing Iceberg
   classes=$TOP/classes-$(cksum <"$HERE/IcebergServer.java" | cut -d' ' -f1)
   if [ ! -d "$classes" ]; then
-    javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -proc:none -nowarn -cp "$TOP/jars/*" -d "$classes.$$" "$HERE/IcebergServer.java"
+    javac -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -proc:none -nowarn -cp "$TOP/jars/*" \
+      -d "$classes.$$" "$HERE/IcebergServer.java"
     mv -T "$classes.$$" "$classes" || rm -rf "$classes.$$"
   fi
   mkdir -p "$DATA/$NAME"
