@@ -96,9 +96,6 @@ func (h *history) definition() iceberg.Definition {
 		transform := pick[ice.Transform](h, ice.IdentityTransform{}, ice.BucketTransform{NumBuckets: 2},
 			ice.TruncateTransform{Width: 20}, ice.YearTransform{}, ice.MonthTransform{}, ice.DayTransform{}, ice.HourTransform{})
 		f, name := fields[i], fmt.Sprint("p ", i)
-		if transform == (ice.IdentityTransform{}) {
-			name = f.Name
-		}
 		if iceberg.LeafNode(f.Type) != nil && transform.CanTransform(f.Type) && len(partitions) < 2 {
 			partitions = append(partitions,
 				ice.PartitionField{SourceIDs: []int{f.ID}, FieldID: 1000 + len(partitions), Name: name, Transform: transform})

@@ -7,6 +7,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 
@@ -202,7 +204,7 @@ func (t *Table) readManifest(ctx context.Context, m ice.ManifestFile) (entries [
 	if spec == nil {
 		return nil, fmt.Errorf("the table has no partition spec %d", m.PartitionSpecID())
 	}
-	stored, err := ice.ReadManifest(m, bytes.NewReader(content), false)
+	stored, err := ice.ReadManifest(m, bytes.NewReader(withASCIISchema(content)), false)
 	if err != nil {
 		return nil, err
 	}
@@ -217,6 +219,29 @@ func (t *Table) readManifest(ctx context.Context, m ice.ManifestFile) (entries [
 		}
 	}
 	return entries, nil
+}
+
+var escapedOrNotASCII = regexp.MustCompile(`\\.|[^[:ascii:]]`)
+
+// withASCIISchema escapes the letters in the schema of an Avro file that Avro's specification does not allow in names.
+// Other engines leave them in the names of partition fields, and the library would refuse the file.
+func withASCIISchema(file []byte) []byte {
+	const key = "\x16avro.schema" // with its length
+	before, rest, _ := bytes.Cut(file, []byte(key))
+	length, n := binary.Varint(rest)
+	if n <= 0 || length < 0 || length > int64(len(rest)-n) {
+		return file
+	}
+	schema := escapedOrNotASCII.ReplaceAllFunc(rest[n:n+int(length)], func(match []byte) []byte {
+		switch {
+		case string(match) == `\u`:
+			return []byte("_x")
+		case match[0] == '\\':
+			return match
+		}
+		return fmt.Appendf(nil, "_x%X", match)
+	})
+	return slices.Concat(before, binary.AppendVarint([]byte(key), int64(len(schema))), schema, rest[n+int(length):])
 }
 
 // partitionTypes returns the type of each field of a spec.
@@ -321,7 +346,28 @@ func (t *Table) writeManifest(ctx context.Context, snapshot int64, entries []ent
 	if err != nil {
 		return nil, err
 	}
-	return w.ToManifestFile(location, size)
+	m, err := w.ToManifestFile(location, size)
+	if err != nil {
+		return nil, err
+	}
+	return withEmptyBounds(m), nil
+}
+
+// withEmptyBounds keeps the library from writing null for a bound that is the empty string. Other engines would take
+// that for a manifest whose partition values are all null, and skip it.
+func withEmptyBounds(m ice.ManifestFile) ice.ManifestFile {
+	summaries := m.Partitions()
+	for _, s := range summaries {
+		for _, bound := range []*[]byte{s.LowerBound, s.UpperBound} {
+			if bound != nil && *bound == nil {
+				*bound = []byte{}
+			}
+		}
+	}
+	return ice.NewManifestFile(m.Version(), m.FilePath(), m.Length(), m.PartitionSpecID(), m.SnapshotID()).
+		Content(m.ManifestContent()).SequenceNum(m.SequenceNum(), m.MinSequenceNum()).Partitions(summaries).
+		AddedFiles(m.AddedDataFiles()).ExistingFiles(m.ExistingDataFiles()).DeletedFiles(m.DeletedDataFiles()).
+		AddedRows(m.AddedRows()).ExistingRows(m.ExistingRows()).DeletedRows(m.DeletedRows()).Build()
 }
 
 // schemaFor returns the current schema with the dropped columns that a spec refers to, which would lose their values.

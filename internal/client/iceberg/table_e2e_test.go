@@ -287,6 +287,38 @@ pq.write_table(pa.table(columns), `+text(imported)+`, use_deprecated_int96_times
 	wantError(t, errorOf(iceberg.ReadTasks(f.ctx, f.table, f.plan(), reflect.TypeFor[item]())), "no field IDs")
 }
 
+// Other engines find partitions by the summaries of manifests, also after later commits have carried those over.
+func TestUnusualPartitions(t *testing.T) {
+	for _, types := range [][2]ice.Type{
+		{ice.StringType{}, ice.BinaryType{}}, {ice.DecimalTypeOf(9, 2), ice.DecimalTypeOf(9, 2)},
+		{ice.DecimalTypeOf(9, 2), ice.DecimalTypeOf(20, 1)}, {ice.UUIDType{}, ice.UUIDType{}},
+	} {
+		var fields []ice.NestedField
+		var partitions []ice.PartitionField
+		var row []any
+		for i, name := range []string{"a", "地区"} {
+			fields = append(fields, ice.NestedField{ID: i + 1, Name: name, Type: types[i]})
+			partitions = append(partitions,
+				ice.PartitionField{SourceIDs: []int{i + 1}, FieldID: 1000 + i, Name: name, Transform: ice.IdentityTransform{}})
+			row = append(row, map[string]string{
+				"decimal(9, 2)": "1.25", "decimal(20, 1)": "-1.5", "uuid": "f79c3e09-677c-4bbd-a479-3f349cb785e7",
+			}[types[i].String()])
+		}
+		f := newFixture(t, iceberg.Definition{
+			Schema: ice.NewSchema(0, fields...), Spec: new(ice.NewPartitionSpec(partitions...)),
+		})
+		f.java("append", op{"rows": [][]any{row}})
+		for range 2 {
+			f.commit(iceberg.Change{Add: []iceberg.DataFile{f.copyOf(f.plan()[0])}})
+		}
+		// DuckDB cannot read the manifest that Java has written for a name like this.
+		icebergtest.Equal(t, "Java", f.Java(t, f.name), icebergtest.Rows(t, row, row, row))
+		f.Python(t, f.name, fmt.Sprintf(`
+from pyiceberg.expressions import EqualTo
+assert len(list(table.scan(EqualTo("a", %q)).plan_files())) == 3`, row[0]))
+	}
+}
+
 func TestRangesOfAFileHaveEachRowOnce(t *testing.T) {
 	f := newItems(t, 2)
 	f.java("append", op{"rows": itemRows(0, 90)})
