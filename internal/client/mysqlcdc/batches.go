@@ -40,6 +40,7 @@ func newSource[T any](c *Config, wrap func(*reader) stream.Reader[T]) stream.Sou
 			if err != nil {
 				return nil, err
 			}
+			r.addMetrics(ctx)
 			return wrap(r), nil
 		},
 	}

@@ -78,7 +78,8 @@ const (
 		"flink-go upgrade --refill, and a materialized table with REFRESH)"
 	allowUnlogged = "accept the difference with 'scan.allow-unlogged-changes' = 'true' in SQL, or with " +
 		"AllowUnloggedChanges in Go"
-	useFullMetadata = "run SET PERSIST binlog_row_metadata = FULL (SET GLOBAL on MariaDB), and " + StartOver
+	setFullMetadata = "run SET PERSIST binlog_row_metadata = FULL (SET GLOBAL on MariaDB)"
+	useFullMetadata = setFullMetadata + ", and " + StartOver
 )
 
 // refusal is an error that a restart of the job cannot cure.

@@ -2,6 +2,7 @@ package mysqlcdc
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -29,6 +30,14 @@ func (c column) equal(d column) bool {
 	return c.Name == d.Name && c.Type == d.Type && c.Unsigned == d.Unsigned && c.Charset == d.Charset &&
 		slices.Equal(c.Labels, d.Labels)
 }
+
+// lacksLabels finds labels from the catalog that may be wrong.
+func (c column) lacksLabels() bool {
+	isWide := slices.Contains([]string{"utf8mb4", "utf16", "utf16le", "utf32", "gb18030"}, c.Charset)
+	return c.Type != "" && isWide && strings.Contains(strings.Join(c.Labels, ""), "?")
+}
+
+var errQuestionMark = errors.New("a label has a question mark, which the catalog also shows in place of an emoji")
 
 func (l layout) equal(m layout) bool {
 	return l.Charset == m.Charset && slices.EqualFunc(l.Columns, m.Columns, column.equal)

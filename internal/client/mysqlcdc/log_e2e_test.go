@@ -150,7 +150,8 @@ func TestOtherTablesDoNotMatter(t *testing.T) {
 
 func TestRefusalsAtTheStart(t *testing.T) {
 	onVersions(t, func(t *testing.T, s *mysqltest.Server) {
-		db := s.Database(t, plainTable+`; CREATE TABLE keyless (id INT); CREATE VIEW seen AS SELECT * FROM t;
+		db := s.Database(t, plainTable+`; CREATE TABLE keyless (id INT);
+			CREATE TABLE moods (id INT PRIMARY KEY, e ENUM('good 👍')); CREATE VIEW seen AS SELECT * FROM t;
 			CREATE TABLE child (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES t (id) ON DELETE CASCADE);
 			CREATE USER few IDENTIFIED BY 'secret'; GRANT SELECT, REPLICATION CLIENT ON *.* TO few`)
 		defer db.Exec("DROP USER few")
@@ -159,6 +160,7 @@ func TestRefusalsAtTheStart(t *testing.T) {
 		wantError(t, open(configOf(db, reading(db, "t", "w"))), "no column w")
 		wantError(t, open(configOf(db, reading(db, "keyless"))), "primary key")
 		wantError(t, open(configOf(db, reading(db, "seen"))), "view")
+		wantError(t, open(configOf(db, reading(db, "moods"))), "binlog_row_metadata = FULL")
 		few := configOf(db, reading(db, "t"))
 		few.Settings.Credentials = func() (string, string, error) { return "few", "secret", nil }
 		wantError(t, open(few), "GRANT REPLICATION SLAVE")
@@ -261,7 +263,8 @@ func TestPurgedLog(t *testing.T) {
 
 func TestStartModes(t *testing.T) {
 	onVersions(t, func(t *testing.T, s *mysqltest.Server) {
-		db := s.Database(t, "CREATE TABLE t (id INT, v TEXT); INSERT INTO t VALUES (1, 'a')")
+		db := s.Database(t, "DROP TABLE IF EXISTS t; CREATE TABLE t (id INT); DROP TABLE t; CREATE TABLE t (id INT, v TEXT); "+
+			"INSERT INTO t VALUES (1, 'a')")
 		asker := &server{settings: db.Settings()}
 		defer asker.disconnect()
 		_, err := asker.session(t.Context())

@@ -75,7 +75,8 @@ type tableState struct {
 
 	// ReadAt is where the log ended when the layout was taken from the catalog, until the source has come as far.
 	ReadAt *place `json:"readAt,omitempty"`
-	// Assumed says that rows before ReadAt were decoded with the layout.
+	// HadRows says that the table has had rows before ReadAt, and Assumed that they were decoded with the layout.
+	HadRows bool `json:"hadRows,omitempty"`
 	Assumed bool `json:"assumed,omitempty"`
 }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
@@ -32,6 +33,10 @@ type reader struct {
 	pausing  bool   // a barrier waits for the next position
 	followed *place // that of the job which this one refills
 	epochs   *dblog.Epochs
+
+	// These are for metrics, which any goroutine reads.
+	inSnapshot atomic.Bool
+	committed  atomic.Int64 // of the transaction that is being emitted, or 0 while there is none to read
 
 	dueAt     time.Time // of the next record; zero without a limit
 	startedAt int64     // in milliseconds since 1970
@@ -75,7 +80,21 @@ func openReader(rt dblog.Task, log *slog.Logger, config *Config, state []byte) (
 		return nil, cmp.Or(r.err, r.Close())
 	}
 	r.at, r.epochs = first[0].at, dblog.JoinEpochs(rt, r.stamp)
+	r.inSnapshot.Store(r.at.inSnapshot)
 	return r, nil
+}
+
+func (r *reader) addMetrics(ctx *stream.RuntimeContext) {
+	ctx.Gauge("isSnapshotting", func() float64 {
+		if r.inSnapshot.Load() {
+			return 1
+		}
+		return 0
+	})
+	ctx.Gauge("binlogLagMillis", func() float64 {
+		now := time.Now().UnixMilli()
+		return float64(max(now-cmp.Or(r.committed.Load(), now), 0))
+	})
 }
 
 // peek returns the next record that is no position, or nil with a status or an error.
@@ -92,7 +111,10 @@ func (r *reader) peek() (*record, stream.Status, error) {
 					return nil, stream.End, r.err
 				}
 			default:
-				if r.batch = nil; r.at.inSnapshot {
+				if r.batch = nil; !r.isPast {
+					r.committed.Store(0)
+				}
+				if r.at.inSnapshot {
 					return nil, stream.Waiting, nil
 				}
 				return nil, stream.Idle, nil
@@ -101,7 +123,11 @@ func (r *reader) peek() (*record, stream.Status, error) {
 		next := &r.batch[0]
 		if next.op == 0 {
 			r.at, r.isPast, r.batch = next.at, false, r.batch[1:]
+			r.inSnapshot.Store(r.at.inSnapshot)
 			continue
+		}
+		if !r.isPast {
+			r.committed.Store(next.time)
 		}
 		if !r.isPast && !r.at.inSnapshot {
 			if until := r.epochs.HeldUntil(next.time); !until.IsZero() {

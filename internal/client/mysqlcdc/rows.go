@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	gomysql "github.com/go-mysql-org/go-mysql/mysql"
 	"github.com/go-mysql-org/go-mysql/replication"
@@ -74,14 +73,15 @@ func (c *capture) plan(ctx context.Context, t *table, body []byte) error {
 	}
 	t.tableMap, t.decoder = bytes.Clone(body[8:]), nil
 	columns, isAhead := t.Columns, c.isAhead(t)
+	if isAhead && t.hasBegun() {
+		t.HadRows, t.Assumed, c.tablesChanged = true, t.Assumed || len(m.ColumnName) == 0, true
+	}
 	if len(m.ColumnName) > 0 {
 		if columns, err = c.columnsOf(ctx, m, t.Columns); err != nil {
 			return err
 		}
 	} else if err = c.checkLayout(m, columns); err != nil {
 		err = fmt.Errorf("%w, and the log does not name them: %s", err, useFullMetadata)
-	} else if isAhead && t.hasBegun() {
-		t.Assumed, c.tablesChanged = true, true
 	}
 	if err == nil {
 		t.decoder, err = c.newRowDecoder(t, m, columns)
@@ -160,10 +160,8 @@ func (c *capture) newRowDecoder(t *table, m *replication.TableMapEvent, columns 
 	for at, i := range sources {
 		f := &d.fields[i]
 		f.outputs = append(f.outputs, output{at, at >= len(d.columns)})
-		// The catalog has a question mark for each character of four bytes.
-		if len(m.ColumnName) == 0 && columns[i].Type != "" && columns[i].Charset == "utf8mb4" && !c.server.mariaDB &&
-			slices.ContainsFunc(f.labels, func(label string) bool { return strings.Trim(label, "?") == "" && label != "" }) {
-			return nil, fmt.Errorf("the catalog does not have the labels of column %s: %s", f.name, useFullMetadata)
+		if len(m.ColumnName) == 0 && columns[i].lacksLabels() {
+			return nil, fmt.Errorf("column %s: %w: %s", f.name, errQuestionMark, useFullMetadata)
 		}
 	}
 	d.width = len(sources)

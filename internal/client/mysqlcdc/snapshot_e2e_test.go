@@ -142,8 +142,8 @@ func testKills(t *testing.T, s *mysqltest.Server, seed uint64) {
 func TestKillsDuringWrites(t *testing.T) {
 	onServers(t, func(t *testing.T, s *mysqltest.Server, isFull bool) {
 		for seed := range uint64(prereq.Size(1, 20)) {
-			if isFull {
-				seed += 100
+			if isFull && !prereq.Long() { // The metadata makes no difference to the snapshot.
+				return
 			}
 			t.Run(fmt.Sprint(seed), func(t *testing.T) { testKills(t, s, seed) })
 		}

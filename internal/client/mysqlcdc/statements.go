@@ -285,8 +285,11 @@ func (c *capture) rename(ctx context.Context, renames [][2]tableName) error {
 func (c *capture) replace(ctx context.Context, left, arrived []tableName, how string) error {
 	for _, name := range left {
 		for _, t := range c.named(name.database, name.name) {
-			if err := c.missChanges(t, "it "+how); err != nil {
-				return err
+			// A source that starts in the past, without a snapshot, may meet an earlier table of the name.
+			if c.config.Start.takesSnapshot() || !c.isAhead(t) || t.HadRows {
+				if err := c.missChanges(t, "it "+how); err != nil {
+					return err
+				}
 			}
 			c.setTables(slices.DeleteFunc(slices.Clone(c.tables), func(other *table) bool { return other == t }))
 		}

@@ -157,9 +157,6 @@ func (c *capture) readLayout(ctx context.Context, t *table) error {
 		if err != nil {
 			return err
 		}
-		if _, err := c.config.Tables[t.reader].Columns(described); err != nil {
-			return stream.Refused(err)
-		}
 		collation, err := c.server.value(ctx, "SELECT table_collation FROM information_schema.tables WHERE "+
 			"table_schema = "+mysql.QuoteText(t.Database)+" AND table_name = "+mysql.QuoteText(t.Name))
 		if err != nil {
@@ -169,6 +166,9 @@ func (c *capture) readLayout(ctx context.Context, t *table) error {
 		found := layoutOf(described, collation)
 		if t.ReadAt != nil && found.equal(t.layout) {
 			return nil
+		}
+		if err := c.checkColumns(t, described, found); err != nil {
+			return stream.Refused(err)
 		}
 		if t.layout = found; t.After == nil {
 			t.Key = keyNames(described)
@@ -184,10 +184,23 @@ func (c *capture) readLayout(ctx context.Context, t *table) error {
 	}
 }
 
+func (c *capture) checkColumns(t *table, described *mysql.Table, l layout) error {
+	read, err := c.config.Tables[t.reader].Columns(described)
+	if c.config.Start.Mode == SnapshotOnly || c.server.variables["binlog_row_metadata"] == "FULL" {
+		return err
+	}
+	for _, i := range read {
+		if l.Columns[i].lacksLabels() {
+			return fmt.Errorf("column %s: %w: %s", l.Columns[i].Name, errQuestionMark, setFullMetadata)
+		}
+	}
+	return err
+}
+
 // isAhead reports whether the layout of a table is that of a later place.
 func (c *capture) isAhead(t *table) bool {
 	if t.ReadAt != nil && c.at.covers(t.ReadAt) {
-		t.ReadAt, t.Assumed, c.tablesChanged = nil, false, true
+		t.ReadAt, t.HadRows, t.Assumed, c.tablesChanged = nil, false, false, true
 	}
 	return t.ReadAt != nil
 }

@@ -72,7 +72,7 @@ func samples(random *rand.Rand, version string) (all [][]string) {
 	for _, name := range []string{"BINARY(4)", "BINARY(255)", "VARBINARY(4)", "TINYBLOB", "BLOB", "LONGBLOB"} {
 		add(name, nil, "''", "x'00'", "x'ff00'", "x'20202020'", "REPEAT(x'80', 70000)")
 	}
-	add(`ENUM('b', 'a,c', 'it''s', 'é', 'x\\y', '', '?!')`, nil, "1", "2", "3", "4", "5", "6", "7", "'none'")
+	add(`ENUM('b', 'a,c', 'it''s', 'é', 'x\\y', '', '!')`, nil, "1", "2", "3", "4", "5", "6", "7", "'none'")
 	add("ENUM('é', 'z') CHARACTER SET latin1", nil, "1", "2")
 	add("SET('a', 'é', 'c', 'd', 'e', 'f', 'g', 'h', 'i')", nil, "0", "1", "258", "511")
 	add("GEOMETRY", nil, "ST_GeomFromText('POINT(1 2)')", "ST_GeomFromText('LINESTRING(0 0, 1 1)')")
