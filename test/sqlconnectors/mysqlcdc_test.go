@@ -83,7 +83,8 @@ func TestMySQLCaptureSurvivesCrashes(t *testing.T) {
 	db := mysqltest.Shared(t, "mariadb").Database(t, `CREATE TABLE customers (id INT PRIMARY KEY, region INT);
 		CREATE TABLE orders (id INT PRIMARY KEY, customer INT, amount DECIMAL(10, 2));
 		CREATE TABLE totals (region INT PRIMARY KEY, amount DECIMAL(38, 2));
-		INSERT INTO customers `+numbers+`SELECT i, i % 20 FROM n; INSERT INTO orders `+numbers+`SELECT i, i % 300, i / 4 FROM n`)
+		INSERT INTO customers `+numbers+`SELECT i, i % 20 FROM n; INSERT INTO orders `+numbers+
+		`SELECT i, i % 300, i / 4 FROM n`)
 	const query = "SELECT region, SUM(amount) AS amount FROM orders JOIN customers c ON customer = c.id GROUP BY region"
 	script := "CREATE TABLE customers" + capturing(db, "customers", "scan.incremental.snapshot.chunk.size=10") +
 		"CREATE TABLE orders" + capturing(db, "orders") +

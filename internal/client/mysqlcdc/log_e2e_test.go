@@ -251,7 +251,8 @@ func TestPurgedLog(t *testing.T) {
 		}
 		wantError(t, j.restore(old), "purged", "binlog_expire_logs_seconds")
 		for want, from := range map[bool]checkpoint{true: old, false: recent} {
-			if obstacle, err := ResumeObstacle(t.Context(), db.Settings(), from.position); err != nil || (obstacle != "") != want {
+			obstacle, err := ResumeObstacle(t.Context(), db.Settings(), from.position)
+			if err != nil || (obstacle != "") != want {
 				t.Errorf("the obstacle is %q, %v", obstacle, err)
 			}
 		}
@@ -263,8 +264,8 @@ func TestPurgedLog(t *testing.T) {
 
 func TestStartModes(t *testing.T) {
 	onVersions(t, func(t *testing.T, s *mysqltest.Server) {
-		db := s.Database(t, "DROP TABLE IF EXISTS t; CREATE TABLE t (id INT); DROP TABLE t; CREATE TABLE t (id INT, v TEXT); "+
-			"INSERT INTO t VALUES (1, 'a')")
+		db := s.Database(t, "DROP TABLE IF EXISTS t; CREATE TABLE t (id INT); DROP TABLE t; "+
+			"CREATE TABLE t (id INT, v TEXT); INSERT INTO t VALUES (1, 'a')")
 		asker := &server{settings: db.Settings()}
 		defer asker.disconnect()
 		_, err := asker.session(t.Context())
@@ -296,7 +297,8 @@ func TestStartModes(t *testing.T) {
 
 func TestPatternsAndAddedTables(t *testing.T) {
 	onVersions(t, func(t *testing.T, s *mysqltest.Server) {
-		db := s.Database(t, plainTable+"; CREATE TABLE part1 (v TEXT, id INT PRIMARY KEY); INSERT INTO part1 VALUES ('p', 1)")
+		db := s.Database(t, plainTable+"; CREATE TABLE part1 (v TEXT, id INT PRIMARY KEY); "+
+			"INSERT INTO part1 VALUES ('p', 1)")
 		j := following(t, db)
 		before := j.checkpoint()
 		j.stop()

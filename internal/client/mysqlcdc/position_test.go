@@ -24,7 +24,8 @@ func TestStoredPosition(t *testing.T) {
 		t.Fatal(err)
 	}
 	table, held := p.Tables[0], p.Prepared[0]
-	got := fmt.Sprintf("%t %t %s %v %s %q %v %s %d", p.ByGTID, p.inSnapshot, &table, table.Key, table.KeyOrder, table.After,
+	got := fmt.Sprintf("%t %t %s %v %s %q %v %s %d", p.ByGTID, p.inSnapshot, &table, table.Key, table.KeyOrder,
+		table.After,
 		table.Columns, held.ID, len(held.Events))
 	const want = `true true test12.t [id] id utf8mb4_0900_ai_ci ["28"] ` +
 		`[{id varchar false utf8mb4 []} {n int true  []} {e enum false latin1 [a b]}] x78,x,1 2`
@@ -35,7 +36,8 @@ func TestStoredPosition(t *testing.T) {
 		t.Errorf("it is stored again as %s, %v", again, err)
 	}
 	for state, want := range map[string]string{
-		`{"version":2}`: "later release", `{"lsn":5}`: "not that of", `{"version":1,"gtids":"x:y"}`: "not that of", "": "not that",
+		`{"version":2}`: "later release", `{"lsn":5}`: "not that of", `{"version":1,"gtids":"x:y"}`: "not that of",
+		"": "not that",
 	} {
 		if _, err := parsePosition([]byte(state)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", state, err, want)

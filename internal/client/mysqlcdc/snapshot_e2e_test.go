@@ -23,9 +23,13 @@ var keyForms = []struct {
 	columns string
 	values  func(n int) (a, b string)
 }{
-	{"a INT, b DECIMAL(5, 1)", func(n int) (string, string) { return fmt.Sprint(n%41 - 20), fmt.Sprint(n/41*7-30, ".5") }},
+	{"a INT, b DECIMAL(5, 1)", func(n int) (string, string) {
+		return fmt.Sprint(n%41 - 20), fmt.Sprint(n/41*7-30,
+			".5")
+	}},
 	{"a VARCHAR(20) COLLATE utf8mb4_general_ci, b TIME(1)", func(n int) (string, string) {
-		return fmt.Sprintf("'%s%d'", []string{"a", "B", "é", "Z", "_", "A", "ß"}[n%7], n%31), fmt.Sprintf("'%d:00:00'", n%5*60-120)
+		return fmt.Sprintf("'%s%d'", []string{"a", "B", "é", "Z", "_", "A", "ß"}[n%7], n%31), fmt.Sprintf("'%d:00:00'",
+			n%5*60-120)
 	}},
 	{"a ENUM('z', 'm', 'a'), b CHAR(9) CHARACTER SET latin1", func(n int) (string, string) {
 		return fmt.Sprint(1 + n%3), fmt.Sprintf("'%s%d'", []string{"ä", "Y", "ö", "b"}[n%4], n)
@@ -52,7 +56,8 @@ func write(ctx context.Context, t *testing.T, conn *mysql.Conn, random *rand.Ran
 				"UPDATE IGNORE t%d SET a = " + newA + ", b = " + newB + where,
 			}[random.IntN(5)], i))
 		}
-		statements = append(statements, "UPDATE sums SET v = v + 1 WHERE id = 1; UPDATE sums SET v = v - 1 WHERE id = 2; COMMIT")
+		statements = append(statements, "UPDATE sums SET v = v + 1 WHERE id = 1",
+			"UPDATE sums SET v = v - 1 WHERE id = 2", "COMMIT")
 		const deadlock = 1213
 		if err := conn.Exec(ctx, strings.Join(statements, "; ")); err != nil && mysql.Code(err) != deadlock {
 			t.Error(err)
@@ -71,7 +76,8 @@ func testKills(t *testing.T, s *mysqltest.Server, seed uint64) {
 			a, b := form.values(n)
 			rows = append(rows, "("+a+", "+b+", 0)")
 		}
-		schema += fmt.Sprintf("; CREATE TABLE t%d (%s, v INT, PRIMARY KEY (a, b)); INSERT IGNORE INTO t%[1]d VALUES %[3]s", i,
+		schema += fmt.Sprintf("; CREATE TABLE t%d (%s, v INT, PRIMARY KEY (a, b)); INSERT IGNORE INTO t%[1]d VALUES %[3]s",
+			i,
 			form.columns, strings.Join(rows, ", "))
 	}
 	db := s.Database(t, schema)

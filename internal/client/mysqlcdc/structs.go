@@ -44,7 +44,9 @@ func structSource[T any](
 	return source
 }
 
-func structConfig(dsn string, tables []dblog.Table, options []Option) (c *Config, all []*mysql.Record, faults []string) {
+func structConfig(dsn string, tables []dblog.Table, options []Option) (*Config, []*mysql.Record, []string) {
+	var all []*mysql.Record
+	var faults []string
 	check := func(err error) {
 		if err != nil {
 			faults = append(faults, err.Error())
@@ -52,7 +54,7 @@ func structConfig(dsn string, tables []dblog.Table, options []Option) (c *Config
 	}
 	settings, invalid := mysql.ParseDSN(dsn)
 	check(invalid)
-	c = &Config{Settings: settings}
+	c := &Config{Settings: settings}
 	for _, t := range tables {
 		record, err := mysql.NewRecord(t.Row)
 		check(err)

@@ -34,11 +34,13 @@ func TestStructs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	db.Exec("UPDATE orders SET paid_at = '2026-01-02 03:04:05'; INSERT INTO archive SELECT * FROM orders; TRUNCATE orders")
+	db.Exec("UPDATE orders SET paid_at = '2026-01-02 03:04:05'; " +
+		"INSERT INTO archive SELECT * FROM orders; TRUNCATE orders")
 	paid := order{1, new(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}
 	from := func(start Start) []Option { return []Option{func(c *Config) error { c.Start = start; return nil }} }
 
-	changes, err := connectortest.Read(t, DatabaseChanges[shop](db.DSN(), from(Start{Mode: Specific, GTIDs: end.GTIDs.String()})), 1, 3)
+	options := from(Start{Mode: Specific, GTIDs: end.GTIDs.String()})
+	changes, err := connectortest.Read(t, DatabaseChanges[shop](db.DSN(), options), 1, 3)
 	want := []shop{
 		{Open: &changelog.Change[order]{Op: changelog.Update, Row: paid, Before: &order{ID: 1}}},
 		{Archived: &changelog.Change[order]{Op: changelog.Insert, Row: paid}},

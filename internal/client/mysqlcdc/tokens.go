@@ -47,7 +47,9 @@ func tokenize(sql string, backslashEscapes bool) (all tokens) {
 	return all
 }
 
-var escapes = map[byte]string{'0': "\x00", 'b': "\b", 'n': "\n", 'r': "\r", 't': "\t", 'Z': "\x1a", '%': `\%`, '_': `\_`}
+var escapes = map[byte]string{
+	'0': "\x00", 'b': "\b", 'n': "\n", 'r': "\r", 't': "\t", 'Z': "\x1a", '%': `\%`, '_': `\_`,
+}
 
 func unquote(sql string, backslashEscapes bool) (text, rest string) {
 	var out []byte

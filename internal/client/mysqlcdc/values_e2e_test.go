@@ -51,17 +51,24 @@ func samples(random *rand.Rand, version string) (all [][]string) {
 	add("DATE", nil, "'0000-00-00'", "'2026-00-15'", "'0001-01-01'", "'9999-12-31'", "'2024-02-29'")
 	for precision := range 7 {
 		clock := func() string { return fmt.Sprintf("%02d:%02d.%s0'", random.IntN(60), random.IntN(60), digits(5)) }
-		add(fmt.Sprintf("TIME(%d)", precision), func() string { return fmt.Sprint("'", sign(), random.IntN(838), ":", clock()) },
+		add(fmt.Sprintf("TIME(%d)", precision), func() string {
+			return fmt.Sprint("'", sign(), random.IntN(838), ":",
+				clock())
+		},
 			"'00:00:00'", "'838:59:59'", "'-838:59:59'", "'-00:00:00.5'", "'-00:00:01'", "'-00:00:00.000001'")
 		moment := func() string {
-			return fmt.Sprintf("'%d-%d-%d %d:%s", 1971+random.IntN(66), 1+random.IntN(12), 1+random.IntN(28), random.IntN(24), clock())
+			return fmt.Sprintf("'%d-%d-%d %d:%s", 1971+random.IntN(66), 1+random.IntN(12), 1+random.IntN(28),
+				random.IntN(24), clock())
 		}
-		add(fmt.Sprintf("DATETIME(%d)", precision), moment, "'0000-00-00'", "'2026-00-15 01:02:03'", "'9999-12-31 23:59:59'")
-		add(fmt.Sprintf("TIMESTAMP(%d) NULL", precision), moment, "'0000-00-00'", "FROM_UNIXTIME(1)", "FROM_UNIXTIME(2147483647)")
+		add(fmt.Sprintf("DATETIME(%d)", precision), moment, "'0000-00-00'", "'2026-00-15 01:02:03'",
+			"'9999-12-31 23:59:59'")
+		add(fmt.Sprintf("TIMESTAMP(%d) NULL", precision), moment, "'0000-00-00'", "FROM_UNIXTIME(1)",
+			"FROM_UNIXTIME(2147483647)")
 	}
 	texts := []string{"''", "'a b  '", `'\0\\\'~'`, "'é€ÿ'", "'中文ｱあ한丂'", "'😀'", "'Жж'", "REPEAT('ü', 300)"}
 	for _, charset := range []string{
-		"utf8mb4", "utf8mb3", "latin1", "cp1251", "gbk", "big5", "sjis", "ujis", "euckr", "utf16", "utf16le", "utf32", "ucs2",
+		"utf8mb4", "utf8mb3", "latin1", "cp1251", "gbk", "big5", "sjis", "ujis", "euckr", "utf16", "utf16le", "utf32",
+		"ucs2",
 	} {
 		add("VARCHAR(300) CHARACTER SET "+charset, nil, texts...)
 		add("CHAR(100) CHARACTER SET "+charset, nil, texts...)
@@ -77,8 +84,10 @@ func samples(random *rand.Rand, version string) (all [][]string) {
 	add("SET('a', 'é', 'c', 'd', 'e', 'f', 'g', 'h', 'i')", nil, "0", "1", "258", "511")
 	add("GEOMETRY", nil, "ST_GeomFromText('POINT(1 2)')", "ST_GeomFromText('LINESTRING(0 0, 1 1)')")
 	documents := []string{
-		`'null'`, `'[]'`, `'{}'`, `'"a"'`, `'{"bb": [1, -1, 40000, -40000, 5000000000, 18446744073709551615], "a": {"": true}}'`,
-		`'["\\u0000\\u001f\\u007f\\b\\t\\n\\u000b\\f\\r\\"\\\\/é😀<", false, 1.0, -0.0, 1e15, 1e14, 1e-15, 1e-16, 1234567890123456.5]'`,
+		`'null'`, `'[]'`, `'{}'`, `'"a"'`, `'{"bb": [1, -1, 40000, -40000, 5000000000, 18446744073709551615],
+			"a": {"": true}}'`,
+		`'["\\u0000\\u001f\\u007f\\b\\t\\n\\u000b\\f\\r\\"\\\\/é😀<", false]'`,
+		`'[1.0, -0.0, 1e15, 1e14, 1e-15, 1e-16, 1234567890123456.5]'`,
 		"JSON_ARRAY(REPEAT('x', 70000), 1, 70000, -70000, JSON_OBJECT('k', 1.5e0), CAST(3 AS UNSIGNED))",
 	}
 	if version == "mariadb" {
@@ -114,7 +123,8 @@ func TestEveryTypeIsTheSameFromSnapshotAndLog(t *testing.T) {
 				values, isLast = append(values, sample[1+(row-1)%(len(sample)-1)]), isLast && row >= len(sample)-1
 			}
 			zone := []string{"+00:00", "-11:30", "+08:00"}[row%3]
-			inserts = append(inserts, fmt.Sprintf("SET time_zone = '%s'; INSERT INTO t VALUES (%s)", zone, strings.Join(values, ", ")))
+			inserts = append(inserts, fmt.Sprintf("SET time_zone = '%s'; INSERT INTO t VALUES (%s)", zone,
+				strings.Join(values, ", ")))
 		}
 		db := s.Database(t, "SET sql_mode = '', innodb_strict_mode = 0; CREATE TABLE t (id INT PRIMARY KEY, "+
 			strings.Join(columns, ", ")+"); "+strings.Join(inserts, "; "))
