@@ -10,6 +10,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"os"
 	"reflect"
 	"strings"
 	"sync"
@@ -143,6 +144,22 @@ func TestScanResumesAtItsKey(t *testing.T) {
 		}
 		if len(seen) != 3600 {
 			t.Errorf("got %d rows", len(seen))
+		}
+	})
+}
+
+func TestScanRestoresAStoredPosition(t *testing.T) {
+	position, err := os.ReadFile("testdata/position-v1.json")
+	must(t, err)
+	const rows = "INSERT INTO a VALUES ('B', ''), ('C', ''), ('D', ''), ('e', '')"
+	onEachServer(t, pairs+rows, func(t *testing.T, db *mysqltest.Database) {
+		seen := map[string]int{}
+		must(t, drive(t, func(rt *stream.RuntimeContext) (stream.Writer[int], error) {
+			_, err := readSome(rt, mysql.ReadTable[pair](db.DSN(), "a"), stream.Split{Position: position}, seen)
+			return visitor[int](nil), err
+		}, stream.Writer[int].Flush))
+		if got := fmt.Sprint(seen); got != "map[C:1 D:1]" {
+			t.Errorf("got %s, want the keys after b and up to d", got)
 		}
 	})
 }

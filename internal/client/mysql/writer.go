@@ -314,7 +314,8 @@ func (w *writer) send(edits []edit) error {
 		}
 		return w.send(edits[len(edits)/2:])
 	case isOtherKey(err):
-		err = fmt.Errorf("the row %.200s conflicts in a unique index with a row that has another key", edits[0].sql)
+		err = fmt.Errorf("the row %.200s conflicts in a unique index with a row that has another key: change "+
+			"either, or drop that index", edits[0].sql)
 	}
 	if edits[0].reject == nil {
 		return w.withRemedy(err)
