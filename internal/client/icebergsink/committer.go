@@ -262,7 +262,7 @@ func (c *committer) upsert(
 	}
 	if err == nil {
 		accept()
-		c.metrics.keys.Store(c.index.keys())
+		c.metrics.keys.Store(c.index.live)
 		return nil
 	}
 	if c.index.rollBack(); errors.Is(err, iceberg.ErrConflict) {

@@ -2,10 +2,7 @@ package icebergsink
 
 import (
 	"context"
-	"encoding/binary"
-	"errors"
 	"fmt"
-	"hash/maphash"
 	"io"
 	"maps"
 	"math"
@@ -18,68 +15,33 @@ import (
 	"github.com/flink-go/flink-go/internal/client/iceberg"
 )
 
-// keyHash stands for a key. Among a billion keys, two have the same with a probability below 1e-11.
-type keyHash [3]uint32
-
-// keyHasher hashes the plain values of a key. Its seeds are random, so hashes are never stored or sent.
-type keyHasher struct {
-	seeds [2]maphash.Seed
-	key   []byte
-}
-
-func newKeyHasher() keyHasher {
-	return keyHasher{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
-}
-
-// add takes the next value, which is nil for NULL.
-func (h *keyHasher) add(value []byte) {
-	if value == nil {
-		h.key = append(h.key, 0)
-	} else {
-		h.key = append(binary.AppendUvarint(h.key, uint64(len(value))+1), value...)
-	}
-}
-
-// sum ends the key.
-func (h *keyHasher) sum() keyHash {
-	a, b := maphash.Bytes(h.seeds[0], h.key), maphash.Bytes(h.seeds[1], h.key)
-	h.key = h.key[:0]
-	return keyHash{uint32(a), uint32(a >> 32), uint32(b)}
-}
-
-// keyBytes is the most memory that a key takes in an index.
-const keyBytes = 48
-
 // index finds the rows of a key. It is a cache of the table: sync reads each data file that is new to it or whose
 // deletes have changed, so restores, rescales and the commits of other engines need no other care.
 type index struct {
 	key     []ice.NestedField
 	maxKeys int64
 	hasher  keyHasher
+	plain   []byte // of a value; never nil, which would stand for NULL
 
 	files  map[uint32]*indexedFile // by a number that is never reused
 	lastID uint32
 	// rows may have entries of files that are gone, which count as absent. duplicates has the further rows of keys that
 	// another engine has written more than once.
-	rows       map[keyHash]location
+	rows       keyTable
 	duplicates map[keyHash][]location
-	stale      int64 // an upper bound of such entries
-	surplus    int64 // the locations in duplicates
+	live       int64 // the rows in files
 
 	// Of the commit in progress:
-	committed uint32      // the last file that it has not added
-	undo      []undoEntry // the rows of earlier files that it has removed
+	committed uint32     // the last file that it has not added
+	undo      []keyEntry // the rows of earlier files that it has removed
 }
 
-type location struct{ file, row uint32 }
-
-type undoEntry struct {
-	key keyHash
-	at  location
-}
+// nowhere is the location of a deleted key.
+var nowhere = location{file: math.MaxUint32}
 
 type indexedFile struct {
 	iceberg.Task
+	live    int64 // its rows in the index
 	deleted *roaring64.Bitmap
 	pending []uint32 // the rows that the commit in progress deletes
 	// recent has the positions in the delete file at recentPath. It is nil unless that supplements a larger one.
@@ -88,10 +50,12 @@ type indexedFile struct {
 }
 
 func newIndex(key []ice.NestedField, memory int64) *index {
-	return &index{
+	x := &index{
 		key: key, maxKeys: memory / keyBytes, hasher: newKeyHasher(), files: map[uint32]*indexedFile{},
-		rows: map[keyHash]location{}, duplicates: map[keyHash][]location{},
+		duplicates: map[keyHash][]location{}, plain: []byte{},
 	}
+	x.rows.isLive = func(at location) bool { return x.files[at.file] != nil }
+	return x
 }
 
 // sameDeletes reports whether two lists have the same delete files, in any order.
@@ -115,6 +79,12 @@ func (x *index) sync(ctx context.Context, t *iceberg.Table, tasks []iceberg.Task
 			x.drop(id)
 		}
 	}
+	if len(unread) > 0 {
+		for key, all := range x.duplicates {
+			x.duplicates[key] = slices.DeleteFunc(all, func(at location) bool { return !x.rows.isLive(at) })
+		}
+		maps.DeleteFunc(x.duplicates, func(_ keyHash, all []location) bool { return len(all) == 0 })
+	}
 	for _, task := range unread {
 		if err := x.read(ctx, t, task, x.insert); err != nil {
 			return err
@@ -125,31 +95,31 @@ func (x *index) sync(ctx context.Context, t *iceberg.Table, tasks []iceberg.Task
 }
 
 func (x *index) drop(id uint32) {
-	f := x.files[id]
-	x.stale += f.File.Rows - int64(f.deleted.GetCardinality())
+	x.live -= x.files[id].live
 	delete(x.files, id)
 }
 
-// read adds a data file to the index, and calls each with its live rows.
-func (x *index) read(ctx context.Context, t *iceberg.Table, task *iceberg.Task, each func(keyHash, location)) error {
+// read adds a data file to the index, and calls add with its live rows.
+func (x *index) read(ctx context.Context, t *iceberg.Table, task *iceberg.Task, add func(keyEntry)) (err error) {
 	if task.File.Rows > math.MaxUint32 {
 		return stream.Permanent(fmt.Errorf("%s has over 4 billion rows: rewrite it as smaller files", task.File.Path))
 	}
 	x.lastID++
-	id, f := x.lastID, &indexedFile{Task: *task, deleted: roaring64.New()}
+	id, f := x.lastID, &indexedFile{Task: *task}
 	x.files[id] = f
-	deleted, err := x.scan(ctx, t, task, func(key keyHash, row uint32) { each(key, location{id, row}) })
+	f.deleted, err = x.scan(ctx, t, task, func(e keyEntry) {
+		e.at.file, f.live, x.live = id, f.live+1, x.live+1
+		add(e)
+	})
 	if err != nil {
 		x.drop(id)
-		return err
 	}
-	f.deleted = deleted
-	return nil
+	return err
 }
 
-// scan calls each with the keys of a file, and returns the positions that it has skipped as deleted.
+// scan calls each with the keys and positions of a file, and returns the positions that it has skipped as deleted.
 func (x *index) scan(
-	ctx context.Context, t *iceberg.Table, task *iceberg.Task, each func(key keyHash, row uint32),
+	ctx context.Context, t *iceberg.Table, task *iceberg.Task, each func(keyEntry),
 ) (*roaring64.Bitmap, error) {
 	f, err := t.Open(ctx, task, t.Schema())
 	if err != nil {
@@ -157,90 +127,72 @@ func (x *index) scan(
 	}
 	defer f.Close()
 	rows, err := f.Rows(x.key, 0)
-	if err != nil {
-		return nil, err
-	}
-	for plain := make([]byte, 0, 64); ; {
-		row, position, err := rows.Next()
-		if errors.Is(err, io.EOF) {
-			return f.Deleted, nil
-		} else if err != nil {
-			return nil, err
+	batch := make([]keyEntry, 0, prefetchKeys)
+	for err == nil {
+		batch, err = x.nextKeys(rows, batch[:0])
+		x.rows.prefetch(batch)
+		for _, e := range batch {
+			each(e)
 		}
-		for _, v := range row {
-			if v.IsNull() {
-				x.hasher.add(nil)
-			} else {
-				plain = v.AppendBytes(plain[:0])
-				x.hasher.add(plain)
-			}
-		}
-		if each(x.hasher.sum(), uint32(position)); x.keys() > x.maxKeys && !x.sweep() {
+		if x.live > x.maxKeys {
 			return nil, stream.Permanent(fmt.Errorf("its index is full with %d keys, at %d bytes each: raise "+
 				"'sink.index-memory', or IndexMemory in a Go job, and restore the job", x.maxKeys, keyBytes))
 		}
 	}
+	if err != io.EOF { //nolint:errorlint // A wrapped one is a truncated file.
+		return nil, err
+	}
+	return f.Deleted, nil
 }
 
-func (x *index) keys() int64 { return int64(len(x.rows)) + x.surplus }
-
-// sweep removes the entries of files that are gone, and reports whether that has made enough room.
-func (x *index) sweep() bool {
-	if x.stale > 0 {
-		gone := func(at location) bool { return x.files[at.file] == nil }
-		maps.DeleteFunc(x.rows, func(_ keyHash, at location) bool { return gone(at) })
-		x.stale, x.surplus = 0, 0
-		for key, all := range x.duplicates {
-			if all = slices.DeleteFunc(all, gone); len(all) == 0 {
-				delete(x.duplicates, key)
+// nextKeys fills a batch, unless it meets an error.
+func (x *index) nextKeys(rows *iceberg.Rows, batch []keyEntry) ([]keyEntry, error) {
+	for len(batch) < cap(batch) {
+		row, position, err := rows.Next()
+		if err != nil {
+			return batch, err
+		}
+		for i := range row {
+			if row[i].IsNull() {
+				x.hasher.add(nil)
 			} else {
-				x.duplicates[key], x.surplus = all, x.surplus+int64(len(all))
+				x.plain = row[i].AppendBytes(x.plain[:0])
+				x.hasher.add(x.plain)
 			}
 		}
+		batch = append(batch, keyEntry{x.hasher.sum(), location{row: uint32(position)}})
 	}
-	return x.keys() <= x.maxKeys
+	return batch, nil
 }
 
 // insert adds a row beside the others of its key.
-func (x *index) insert(key keyHash, at location) {
-	if old, found := x.rows[key]; found && x.files[old.file] != nil {
-		x.duplicates[key], x.surplus = append(x.duplicates[key], at), x.surplus+1
-	} else {
-		if x.rows[key] = at; found {
-			x.stale--
-		}
+func (x *index) insert(e keyEntry) {
+	if old := x.rows.swap(e.key, e.at); old.file != 0 && x.rows.isLive(old) {
+		x.duplicates[e.key] = append(x.duplicates[e.key], old)
 	}
 }
 
 // upsert makes a row the only one of its key.
-func (x *index) upsert(key keyHash, at location) {
-	x.deleteRows(key)
-	x.rows[key] = at
+func (x *index) upsert(e keyEntry) {
+	if old := x.rows.swap(e.key, e.at); old.file != 0 {
+		x.deleteRow(keyEntry{e.key, old})
+	}
+	if len(x.duplicates) > 0 {
+		for _, at := range x.duplicates[e.key] {
+			x.deleteRow(keyEntry{e.key, at})
+		}
+		delete(x.duplicates, e.key)
+	}
 }
 
 // remove deletes a key.
-func (x *index) remove(key keyHash, _ uint32) {
-	x.deleteRows(key)
-	delete(x.rows, key)
-}
+func (x *index) remove(e keyEntry) { x.upsert(keyEntry{e.key, nowhere}) }
 
-func (x *index) deleteRows(key keyHash) {
-	if at, found := x.rows[key]; found {
-		x.deleteRow(key, at)
-	}
-	if len(x.duplicates) > 0 {
-		for _, at := range x.duplicates[key] {
-			x.deleteRow(key, at)
-			x.surplus--
-		}
-		delete(x.duplicates, key)
-	}
-}
-
-func (x *index) deleteRow(key keyHash, at location) {
-	if f := x.files[at.file]; f != nil {
-		if f.pending = append(f.pending, at.row); at.file <= x.committed {
-			x.undo = append(x.undo, undoEntry{key, at})
+func (x *index) deleteRow(e keyEntry) {
+	if f := x.files[e.at.file]; f != nil {
+		f.pending, f.live, x.live = append(f.pending, e.at.row), f.live-1, x.live-1
+		if e.at.file <= x.committed {
+			x.undo = append(x.undo, e)
 		}
 	}
 }
@@ -248,12 +200,13 @@ func (x *index) deleteRow(key keyHash, at location) {
 // rollBack takes back the commit in progress. If the catalog has applied it after all, sync notices.
 func (x *index) rollBack() {
 	for id, f := range x.files {
-		if f.pending = nil; id > x.committed {
+		restored := int64(len(f.pending))
+		if f.pending, f.live, x.live = nil, f.live+restored, x.live+restored; id > x.committed {
 			x.drop(id)
 		}
 	}
-	for _, u := range x.undo {
-		x.insert(u.key, u.at)
+	for _, e := range x.undo {
+		x.insert(e)
 	}
 	x.undo = nil
 }

@@ -19,9 +19,8 @@ import (
 const CompactionProperty = "write.flink-go.compaction.enabled"
 
 const (
-	// mergeFiles small files of about the same size become one. So a row is rewritten once for each size class.
-	mergeFiles  = 8
-	sizeClasses = 4
+	// mergeFiles is the least number of files that are merged.
+	mergeFiles = 8
 	// A file is rewritten alone once half of its rows, and at least so many, are deleted.
 	manyDeletes = 10_000
 	// roundFiles bounds the bytes that are merged between two commits, in files of the target size.
@@ -31,6 +30,11 @@ const (
 	defaultSnapshotAge  = time.Hour
 	defaultMinSnapshots = 100
 )
+
+// sizeClasses has the files that are merged with each other, from the smallest: those below a fraction of the target
+// size, once they are so many. A row is rewritten about once for each class. Larger files wait for more company, since
+// they cost more to merge and burden readers less.
+var sizeClasses = []struct{ fraction, files int }{{4096, mergeFiles}, {512, mergeFiles}, {16, 4 * mergeFiles}}
 
 // maintain runs after each commit. A failure loses nothing, so the job goes on.
 func (c *committer) maintain(ctx context.Context) {
@@ -89,18 +93,20 @@ func chooseMerges(tasks []iceberg.Task, fileBytes int64) (groups [][]iceberg.Tas
 		switch {
 		case deleted >= manyDeletes && 2*deleted >= t.File.Rows:
 			groups = append(groups, []iceberg.Task{t})
-		case bytes < fileBytes/mergeFiles && isOwn(&t.File):
-			k := class{t.File.PartitionKey(), 1}
-			for limit := fileBytes / mergeFiles / mergeFiles; bytes < limit && k.size < sizeClasses; limit /= mergeFiles {
-				k.size++
+		case isOwn(&t.File):
+			for size, c := range sizeClasses {
+				if bytes < fileBytes/int64(c.fraction) {
+					k := class{t.File.PartitionKey(), size}
+					small[k] = append(small[k], t)
+					break
+				}
 			}
-			small[k] = append(small[k], t)
 		}
 	}
-	for _, files := range small {
+	for k, files := range small {
 		// The order of writing keeps the bounds of times and increasing keys apart.
 		slices.SortStableFunc(files, func(a, b iceberg.Task) int { return cmp.Compare(a.File.Sequence, b.File.Sequence) })
-		for len(files) >= mergeFiles {
+		for len(files) >= sizeClasses[k.size].files {
 			n := 0
 			for total := int64(0); n < len(files) && total < fileBytes; n++ {
 				bytes, _ := liveBytes(&files[n])

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
 	"github.com/flink-go/flink-go/internal/client/iceberg"
@@ -31,8 +32,7 @@ func (x *index) resolve(
 	next := map[uint32]*indexedFile{} // the files that get deletes, as they will be
 	var deletions []iceberg.Deletion
 	for id, f := range x.files {
-		isNew := id > x.committed
-		isEmpty := int64(f.deleted.GetCardinality())+int64(len(f.pending)) >= f.File.Rows
+		isNew, isEmpty := id > x.committed, f.live == 0
 		switch {
 		case isNew && !isEmpty:
 			change.Add = append(change.Add, f.File)
@@ -56,15 +56,25 @@ func (x *index) resolve(
 	return func() { x.accept(next, written) }, nil
 }
 
+// bitmapOf spares many positions the sorting.
+func bitmapOf(positions []uint32) *roaring.Bitmap {
+	words := int(slices.Max(positions)/64) + 1
+	if len(positions) < words/16 {
+		slices.Sort(positions)
+		return roaring.BitmapOf(positions...)
+	}
+	dense := make([]uint64, words)
+	for _, p := range positions {
+		dense[p/64] |= 1 << (p % 64)
+	}
+	return roaring.FromDense(dense, true)
+}
+
 // withPending returns the file as it is after the commit in progress, but without its new delete file. It also returns
 // the positions for that one, and the delete files that it replaces.
 func (f *indexedFile) withPending(version int) (_ *indexedFile, positions *roaring64.Bitmap, replaced []iceberg.DataFile) {
-	slices.Sort(f.pending)
-	positions = roaring64.New()
-	for _, row := range f.pending {
-		positions.Add(uint64(row))
-	}
-	after := &indexedFile{Task: f.Task, deleted: roaring64.Or(f.deleted, positions)}
+	positions = roaring64.Roaring32AsRoaring64(bitmapOf(f.pending))
+	after := &indexedFile{Task: f.Task, live: f.live, deleted: roaring64.Or(f.deleted, positions)}
 	if f.recent != nil {
 		positions.Or(f.recent)
 	}
@@ -98,7 +108,4 @@ func (x *index) accept(next map[uint32]*indexedFile, written []iceberg.DataFile)
 		}
 	}
 	x.committed, x.undo = x.lastID, nil
-	if x.stale > x.keys()/2 {
-		x.sweep()
-	}
 }

@@ -18,7 +18,7 @@ const (
 	// maxOpenFiles is how many files of appended rows a writer continues after its buffer was full.
 	maxOpenFiles = 4
 	// Estimates of the memory for the bookkeeping of the buffer, in bytes.
-	rowOverhead, keyOverhead, partitionOverhead = 16, 40, 200
+	rowOverhead, keyOverhead, partitionOverhead = 20, 20 + keyBytes, 200
 	// cleanupTime bounds the deletion of files after a failure.
 	cleanupTime = 5 * time.Second
 )
@@ -39,7 +39,8 @@ type writer struct {
 	overhead   int64
 	partitions map[string]*partition
 	deletions  partition
-	latest     map[keyHash]int32 // the buffered row of each key
+	changes    []keyEntry // the key of each buffered row
+	latest     keyTable
 	hasher     keyHasher
 	scratch    []byte
 
@@ -77,8 +78,8 @@ func openWriter(ctx *stream.RuntimeContext, c *Config) (*writer, error) {
 
 func newWriter(ctx context.Context, t *target, parallelism int) (w *writer, err error) {
 	w = &writer{
-		target: t, ctx: ctx, alone: parallelism == 1, partitions: map[string]*partition{}, latest: map[keyHash]int32{},
-		hasher: newKeyHasher(),
+		target: t, ctx: ctx, alone: parallelism == 1, partitions: map[string]*partition{}, hasher: newKeyHasher(),
+		latest: keyTable{isLive: func(location) bool { return true }},
 	}
 	if w.data, err = t.bind(t.Schema.Fields(), t.table.Schema().Fields()); err != nil {
 		return nil, err
@@ -125,11 +126,8 @@ func (w *writer) keep() {
 			}
 			w.hasher.add(r.last(column))
 		}
-		key := w.hasher.sum()
-		if earlier, found := w.latest[key]; found {
-			w.buffered[earlier].replaced = true
-		}
-		w.latest[key], w.overhead = row, w.overhead+keyOverhead
+		w.changes = append(w.changes, keyEntry{w.hasher.sum(), location{1, uint32(row)}})
+		w.overhead += keyOverhead
 	}
 	p.rows, w.buffered = append(p.rows, row), append(w.buffered, bufferedRow{start: r.start})
 	r.start, w.overhead = len(r.packed), w.overhead+rowOverhead
@@ -141,6 +139,15 @@ func (w *writer) keep() {
 // drain empties the buffer. With continues, some files stay open for more rows.
 func (w *writer) drain(continues bool) error {
 	w.buffered = append(w.buffered, bufferedRow{start: w.rows.start}) // where the last row ends
+	for batch := range slices.Chunk(w.changes, prefetchKeys) {
+		w.latest.prefetch(batch)
+		for _, e := range batch {
+			if earlier := w.latest.swap(e.key, e.at); earlier.file != 0 {
+				w.buffered[earlier.row].replaced = true
+			}
+		}
+	}
+	w.latest.clear()
 	for key, p := range w.partitions {
 		if err := w.write(p, w.data, partitionValues([]byte(key)), continues); err != nil {
 			return err
@@ -151,7 +158,7 @@ func (w *writer) drain(continues bool) error {
 	}
 	err := w.write(&w.deletions, w.keys, nil, false)
 	w.buffered, w.rows.packed, w.rows.start, w.overhead = w.buffered[:0], w.rows.packed[:0], 0, 0
-	clear(w.latest)
+	w.changes = w.changes[:0]
 	return err
 }
 
