@@ -21,8 +21,9 @@ const CompactionProperty = "write.flink-go.compaction.enabled"
 const (
 	// mergeFiles is the least number of files that are merged.
 	mergeFiles = 8
-	// A file is rewritten alone once half of its rows, and at least so many, are deleted.
-	manyDeletes = 10_000
+	// A file is rewritten alone once half of its rows, and at least so many, are deleted. It must also have
+	// lasted some commits, because a younger one is likely to lose its other rows soon.
+	manyDeletes, settledCommits = 10_000, 8
 	// roundFiles bounds the bytes that are merged between two commits, in files of the target size.
 	roundFiles = 4
 
@@ -82,7 +83,7 @@ func liveBytes(t *iceberg.Task) (bytes, deleted int64) {
 }
 
 // chooseMerges returns groups of files that each should become one.
-func chooseMerges(tasks []iceberg.Task, fileBytes int64) (groups [][]iceberg.Task) {
+func chooseMerges(tasks []iceberg.Task, fileBytes, lastSequence int64) (groups [][]iceberg.Task) {
 	type class struct {
 		partition string
 		size      int
@@ -91,7 +92,7 @@ func chooseMerges(tasks []iceberg.Task, fileBytes int64) (groups [][]iceberg.Tas
 	for _, t := range tasks {
 		bytes, deleted := liveBytes(&t)
 		switch {
-		case deleted >= manyDeletes && 2*deleted >= t.File.Rows:
+		case deleted >= manyDeletes && 2*deleted >= t.File.Rows && lastSequence-t.File.Sequence >= settledCommits:
 			groups = append(groups, []iceberg.Task{t})
 		case isOwn(&t.File):
 			for size, c := range sizeClasses {
@@ -130,7 +131,7 @@ func (c *committer) compact(ctx context.Context) error {
 	}
 	change := iceberg.Change{Rewrite: true, Summary: map[string]string{ownSnapshot: c.run}}
 	merged, budget := map[string]iceberg.Task{}, roundFiles*l.fileBytes
-	for _, group := range chooseMerges(tasks, l.fileBytes) {
+	for _, group := range chooseMerges(tasks, l.fileBytes, c.table.LastSequence) {
 		if budget < 0 {
 			c.added = mergeFiles
 			break

@@ -169,7 +169,7 @@ func TestChooseMerges(t *testing.T) {
 		const commits = 1500
 		for i := range commits {
 			files = append(files, iceberg.Task{File: iceberg.DataFile{Path: fmt.Sprint(filePrefix, i), Size: size, Rows: 1}})
-			for k, group := range chooseMerges(files, target) {
+			for k, group := range chooseMerges(files, target, 0) {
 				merged, gone := iceberg.DataFile{Path: fmt.Sprint(filePrefix, i, "-", k), Rows: 1}, map[string]bool{}
 				for _, f := range group {
 					merged.Size, gone[f.File.Path] = merged.Size+f.File.Size, true
@@ -189,8 +189,9 @@ func TestChooseMerges(t *testing.T) {
 			Deletes: []iceberg.DataFile{{Referenced: "spark", Rows: deleted}},
 		}}
 	}
-	if chooseMerges(foreign(manyDeletes), target) != nil || len(chooseMerges(foreign(2*manyDeletes), target)) != 1 {
-		t.Error("a file is rewritten once half of its rows are deleted")
+	if chooseMerges(foreign(manyDeletes), target, 100) != nil || chooseMerges(foreign(2*manyDeletes), target, 1) != nil ||
+		len(chooseMerges(foreign(2*manyDeletes), target, 100)) != 1 {
+		t.Error("a file is rewritten once it is old and half of its rows are deleted")
 	}
 }
 
