@@ -143,7 +143,7 @@ func TestSetups(t *testing.T) {
 		{name: "kit", workloads: kitWorkloads(), sample: len(kitWorkloads())},
 		{name: "partitions", workloads: partitionWorkloads(), sample: 2},
 		{name: "outages", workloads: []*workload{modelOutage}, sample: 1},
-		{name: "connectors", workloads: connectorWorkloads(), sample: len(routes)},
+		{name: "connectors", workloads: connectorWorkloads(), sample: len(connectorWorkloads())},
 		{name: "generated", workloads: generatedWorkloads(t), sample: 20, meetsAllPairs: true},
 		{name: "corpus", workloads: corpusWorkloads(t), sample: 50, meetsAllPairs: true},
 	})
