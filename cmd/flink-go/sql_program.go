@@ -90,7 +90,8 @@ func (a *app) withScript(
 	}
 	for _, v := range plan.ExternalChanges() {
 		if v.Action == sqljob.DropTable || v.Action == sqljob.DropDatabase {
-			return usage("%s would %s while the job still runs: do that with flink-go sql.", script.Name, printable(v.String()))
+			return usage("%s would %s while the job still runs: do that with flink-go sql.", script.Name,
+				printable(v.String()))
 		}
 	}
 	jobs := plan.Jobs()

@@ -66,7 +66,7 @@ func toIceberg(t *trial) (string, func() []string) {
 	return keyedByK + "WITH (" + lakeTable(options, database, "sums") + ")", t.pairsIn(s, database+".sums")
 }
 
-// runCatalog has a script create the table that it writes. Both of its tables gain a column before the job is disturbed.
+// runCatalog has a script create the table that it writes. Both tables gain a column before the job is disturbed.
 func runCatalog(t *trial) {
 	s := icebergtest.Start(t)
 	database, options, add := t.salesInLake()

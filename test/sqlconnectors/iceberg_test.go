@@ -100,9 +100,10 @@ func TestIcebergTypesInBothDirections(t *testing.T) {
 			t.Errorf("SHOW CREATE TABLE lacks %s: %q", part, shown)
 		}
 	}
-	l.do("append", `"rows": [[1, true, -9223372036854775808, 1.5, -2.25, "-1.50", "-12345678901234567890.1234", "1969-12-31",
-		"23:59:59.999999", "1969-12-31T23:59:59.000001", "2024-03-01T01:02:03.5+00:00", "é😀x", "4142", "", [1, null],
-		{"keys": ["k"], "values": [["01:02:03"]]}, [7, ["2020-01-02"]]], [2, null, 0]]`)
+	l.do("append", `"rows": [[1, true, -9223372036854775808, 1.5, -2.25, "-1.50", "-12345678901234567890.1234",
+		"1969-12-31", "23:59:59.999999", "1969-12-31T23:59:59.000001", "2024-03-01T01:02:03.5+00:00",
+		"é😀x", "4142", "", [1, null], {"keys": ["k"], "values": [["01:02:03"]]}, [7, ["2020-01-02"]]],
+		[2, null, 0]]`)
 	l.run(`SELECT id, b, n, f, d, small, wide, dt, tm, ts, tz, s, CAST(fixed AS STRING), CAST(bytes AS STRING), list[1],
 		list[2], m['k'].x, r.a, r.l[1] FROM t`,
 		"+I 1,TRUE,-9223372036854775808,1.5,-2.25,-1.50,-12345678901234567890.1234,1969-12-31,23:59:59.999999,"+
@@ -181,7 +182,8 @@ func TestIcebergColumnsFollowTheirFieldIDs(t *testing.T) {
 	l := newLake(t, `CREATE TABLE t (a INT, b STRING, f FLOAT, r ROW<x INT, y STRING>, l ARRAY<ROW<old INT>>)
 		WITH ('format-version' = '3')`)
 	l.do("append", `"rows": [[1, "b", 0.5, [2, "y"], [[3], null]], [4]]`)
-	l.run("CREATE TEMPORARY TABLE described"+l.with("connector=iceberg", "catalog-table=t", "catalog-database="+l.database)+
+	l.run("CREATE TEMPORARY TABLE described"+
+		l.with("connector=iceberg", "catalog-table=t", "catalog-database="+l.database)+
 		"SELECT b FROM described", "+I b", "+I null")
 	l.do("rename-column", `"name": "a", "to": "n"`)
 	l.do("promote-column", `"name": "n", "type": "long"`)
@@ -197,7 +199,8 @@ func TestIcebergColumnsFollowTheirFieldIDs(t *testing.T) {
 	l.do("drop-column", `"name": "l.element.old"`)
 	l.run("ALTER TABLE t ADD (e ROW<i INT> COMMENT 'new'); ALTER TABLE t SET ('k' = 'v', 'gone' = 'x');" +
 		"ALTER TABLE t RESET ('gone')")
-	l.do("append", `"rows": [[5000000000, 1.5, [6, "x", null], [[7]], "new", "0.00", "41424344-4142-4344-4142-434441424344", [8]]]`)
+	l.do("append", `"rows": [[5000000000, 1.5, [6, "x", null], [[7]], "new", "0.00",
+		"41424344-4142-4344-4142-434441424344", [8]]]`)
 	l.run("SELECT n, f, r.z, r.x, r.y, l[1].fresh, l[2] IS NULL, b, d, CAST(u AS STRING), e.i FROM t",
 		"+I 1,0.5,2,y,2020-01-02,9,TRUE,null,-1.25,null,null", "+I 4,null,null,null,null,null,TRUE,null,-1.25,null,null",
 		"+I 5000000000,1.5,6,x,null,7,TRUE,new,0.00,ABCDABCDABCDABCD,8")
@@ -205,7 +208,8 @@ func TestIcebergColumnsFollowTheirFieldIDs(t *testing.T) {
 		t.Errorf("the properties are %v", p)
 	}
 	declared := func(columns string) string {
-		return "CREATE TEMPORARY TABLE v (" + columns + ")" + l.with("connector=iceberg", "catalog-table=t") + "SELECT * FROM v"
+		return "CREATE TEMPORARY TABLE v (" + columns + ")" + l.with("connector=iceberg", "catalog-table=t") +
+			"SELECT * FROM v"
 	}
 	l.run(declared("a BIGINT"), "+I 1", "+I 4", "+I 5000000000")
 	l.wantError(declared("n INT"), "column `n`: 5000000000 does not fit INT")
@@ -236,7 +240,8 @@ func TestIcebergSnapshotsAndStreams(t *testing.T) {
 	l.do("append", `"rows": [[3]]`)
 	l.do("rename-column", `"name": "n", "to": "m"`)
 	query := func(options ...string) string {
-		return "SELECT m FROM t /*+ OPTIONS" + strings.TrimSuffix(with(options...)[len(" WITH "):], ";\n") + " */ WHERE m > 0"
+		hint := strings.NewReplacer("WITH", "/*+ OPTIONS", ";", " */").Replace(with(options...))
+		return "SELECT m FROM t" + hint + "WHERE m > 0"
 	}
 	for _, option := range []string{
 		fmt.Sprint("snapshot-id=", first.ID), fmt.Sprint("as-of-timestamp=", first.Timestamp), "tag=one",
@@ -291,7 +296,8 @@ func TestIcebergCatalogStatements(t *testing.T) {
 	l.wantError("ALTER TABLE t SET ('location' = 'file:/elsewhere')", "cannot be changed")
 	l.wantError("ALTER TABLE t SET ('current-snapshot-id' = '1')", "is not supported")
 	l.run("DROP TABLE t; DROP TABLE IF EXISTS t; SHOW TABLES")
-	wantError(t, "CREATE CATALOG c"+with("type=iceberg", "uri="+l.URI+"/wrong")+"DROP TABLE IF EXISTS c.d.t", "reach the catalog")
+	wantError(t, "CREATE CATALOG c"+with("type=iceberg", "uri="+l.URI+"/wrong")+"DROP TABLE IF EXISTS c.d.t",
+		"reach the catalog")
 }
 
 // The test runs itself as the client of a program, and then as its worker.

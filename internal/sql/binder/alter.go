@@ -20,6 +20,9 @@ func (b *Binder) AlterTable(at syntax.Pos, a *syntax.AlterTable) (err error) {
 	}
 	t, change := *cmp.Or(o.kept, o.table), &a.Change
 	b.spendOnMerge(at, &t, change)
+	if o.kept != nil && a.Action == "ADD" {
+		a = b.withoutPresent(*a, o.kept)
+	}
 	t.Name, t.Columns = a.Name, slices.Clone(t.Columns)
 	t.Options = slices.DeleteFunc(slices.Clone(t.Options), func(old syntax.Option) bool {
 		return slices.ContainsFunc(change.Options, func(o syntax.Option) bool { return o.Key == old.Key })

@@ -71,7 +71,7 @@ type object struct {
 	materialized bool    // the table is the topic of a materialized table
 	stored       *Stored // nil unless it is as the Store has it
 
-	kept         *syntax.CreateTable // nil unless an external catalog keeps the table; then table has a connector's options
+	kept         *syntax.CreateTable // as an external catalog has it, or nil; table has a connector's options
 	firstColumns int                 // see connect.FirstColumns
 }
 

@@ -361,6 +361,20 @@ func structureOf(t *syntax.CreateTable) string {
 	return fmt.Sprintf("%q %q", mapped(t.Columns, columnDefinition), slices.Sorted(slices.Values(key)))
 }
 
+// withoutPresent leaves out the columns that an earlier run has added, so that a script can restore its job.
+func (b *Binder) withoutPresent(a syntax.AlterTable, old *syntax.CreateTable) *syntax.AlterTable {
+	d := b.catalog.externalAt(a.Name[:len(a.Name)-1])
+	a.Change.Columns = slices.DeleteFunc(slices.Clone(a.Change.Columns), func(c syntax.Column) bool {
+		alone, err := d.Kept(&syntax.CreateTable{Name: old.Name, Columns: []syntax.Column{c}})
+		present := err == nil && slices.Contains(mapped(old.Columns, columnDefinition), columnDefinition(alone.Columns[0]))
+		if present {
+			b.settings.Warn(c.Pos, "table "+old.Name[0]+" has the column "+c.Name+" already")
+		}
+		return present
+	})
+	return &a
+}
+
 // alterExternal gives a table of an external catalog further columns, or other properties.
 func (b *Binder) alterExternal(at syntax.Pos, a *syntax.AlterTable, old, t *syntax.CreateTable) {
 	adds := a.Action == "ADD" && a.Change.PrimaryKey == nil && len(a.After) == 0
@@ -376,7 +390,9 @@ func (b *Binder) alterExternal(at syntax.Pos, a *syntax.AlterTable, old, t *synt
 	d := b.catalog.externalAt(a.Name[:len(a.Name)-1])
 	v := d.visit(sqljob.AlterTable, old.Name[0])
 	v.Previous, v.Definition = TableDefinition(old, verbatim), TableDefinition(b.keptBy(d, *t), verbatim)
-	check(at, d.visitor.Change(v))
+	if v.Definition != v.Previous {
+		check(at, d.visitor.Change(v))
+	}
 }
 
 // isExternal reports whether a key is that of a database in an external catalog.

@@ -103,7 +103,7 @@ func OpenSource(t *Table, columns []int) (*Source, error) {
 	if o.Unwritable != nil {
 		o.Warnf("the table can only be read, because %v", o.Unwritable)
 	}
-	src.Warnings = o.Warnings
+	src.Warnings = append(src.Warnings, o.Warnings...)
 	if src.Changes == Retract {
 		t.matchRetractions(src)
 	}

@@ -4,11 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
+	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/binder"
 	"github.com/flink-go/flink-go/internal/sql/connect"
+	"github.com/flink-go/flink-go/internal/sql/physical"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
 )
 
@@ -116,6 +119,22 @@ func (p *planner) planChanges(actions, changes int) {
 		p.actions = append(p.actions, action{})
 	}
 	p.actions[actions].visits = slices.Clone(p.visitor.planned[changes:])
+}
+
+// checkRestore refuses a job that restores its state after the script has dropped one of its targets.
+func (p *planner) checkRestore(all []physical.Output) error {
+	for _, v := range p.visitor.planned {
+		writes := func(o physical.Output) bool {
+			_, database, _ := connect.SplitDatabase(o.Table.Database)
+			return database == v.Database && o.Table.Name == v.Table
+		}
+		if v.Action == sqljob.DropTable && conf.ExecutionStateRecoveryPath.In(p.settings) != "" &&
+			slices.ContainsFunc(all, writes) {
+			return fmt.Errorf("the script drops table %s, which would then lack the rows that the restored job has "+
+				"written: leave out DROP TABLE, and write CREATE TABLE IF NOT EXISTS", v.Table)
+		}
+	}
+	return nil
 }
 
 // ExternalChanges returns what the script does to external catalogs, in order.

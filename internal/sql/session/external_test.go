@@ -179,7 +179,8 @@ func TestAFailedLookupIsNoUnknownName(t *testing.T) {
 	c.expect(inCluster(), numbers("t", 1), "create t")
 	s.down = true
 	for _, statement := range []string{
-		"SELECT * FROM t", "DROP TABLE IF EXISTS t", "DROP DATABASE IF EXISTS db", "ALTER TABLE IF EXISTS t SET ('a' = 'b')",
+		"SELECT * FROM t", "DROP TABLE IF EXISTS t", "DROP DATABASE IF EXISTS db",
+		"ALTER TABLE IF EXISTS t SET ('a' = 'b')",
 		"CREATE TABLE IF NOT EXISTS t (n INT)", "CREATE MATERIALIZED TABLE m AS SELECT * FROM t",
 	} {
 		c.expect(new(session.Script), lake+"USE CATALOG lake;"+statement, "!the shelf is down")
@@ -270,7 +271,8 @@ func TestMaterializedTableOutlivesTheSessionOfItsCatalog(t *testing.T) {
 	}
 	s.down = false
 	project := func(text string) error {
-		_, err := session.Project{Name: "p", Scripts: []session.Script{{Text: []byte(lake + text)}}}.Plan(new(catalog.Catalog))
+		scripts := []session.Script{{Text: []byte(lake + text)}}
+		_, err := session.Project{Name: "p", Scripts: scripts}.Plan(new(catalog.Catalog))
 		return err
 	}
 	const reader = "CREATE MATERIALIZED TABLE m AS SELECT * FROM lake.db.t;"

@@ -204,7 +204,7 @@ func outputs(b *binder.Binder, s exec.Settings, statement any) (all []physical.O
 
 func (p *planner) job(b *binder.Binder, s exec.Settings, at syntax.Pos, statement any) error {
 	all, r, err := outputs(b, s, statement)
-	if err != nil {
+	if err = cmp.Or(err, p.checkRestore(all)); err != nil {
 		return err
 	}
 	s.AdHoc, s.Script = r != nil, p.script(s.Script.Planner)

@@ -148,7 +148,8 @@ func declarationOf(name string, d iceberg.Definition) (*syntax.CreateTable, erro
 		t.PrimaryKey = append(t.PrimaryKey, &syntax.Expr{Path: []string{column}})
 	}
 	for _, p := range partitionsOf(d.Schema, d.Spec) {
-		t.PartitionedBy = append(t.PartitionedBy, &syntax.Expr{Path: []string{p.Column}, Text: p.Transform, Number: p.Width})
+		item := &syntax.Expr{Path: []string{p.Column}, Text: p.Transform, Number: p.Width}
+		t.PartitionedBy = append(t.PartitionedBy, item)
 	}
 	for _, key := range slices.Sorted(maps.Keys(d.Properties)) {
 		if key != commentKey {

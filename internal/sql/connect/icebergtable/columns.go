@@ -27,14 +27,14 @@ type column struct {
 // mender completes a value for which the file lacks something. It is nil if nothing is lacking.
 type mender func(vector.Value) vector.Value
 
-// openColumn finds a column by its name in the table, and then by its field ID in the file.
-func openColumn(f *iceberg.File, declared *connect.Column) (c column, err error) {
+// openColumn finds a column by its name among the fields of the table, and then by its field ID in the file.
+func openColumn(f *iceberg.File, fields []ice.NestedField, declared *connect.Column) (c column, err error) {
 	c.Column = declared
-	field, found := fieldNamed(f.Schema.Fields(), c.Name)
+	field, found := fieldNamed(fields, c.Name)
 	// A job must not stop because a column is renamed while it runs.
-	for _, older := range slices.Backward(f.Table.Schemas) {
-		if was, existed := fieldNamed(older.Fields(), c.Name); existed && !found {
-			field, found = fieldWithID(f.Schema.Fields(), was.ID)
+	for i := len(f.Table.Schemas) - 1; i >= 0 && !found; i-- {
+		if was, existed := fieldNamed(f.Table.Schemas[i].Fields(), c.Name); existed {
+			field, found = fieldWithID(fields, was.ID)
 			break
 		}
 	}
@@ -147,7 +147,9 @@ func storedType(f *iceberg.File, field ice.NestedField, t types.Type) (_ types.T
 	return t, mendParts(t.Parts(), menders), nil
 }
 
-func storedRow(f *iceberg.File, row ice.NestedField, fields []ice.NestedField, t types.Type) (types.Type, mender, error) {
+func storedRow(
+	f *iceberg.File, row ice.NestedField, fields []ice.NestedField, t types.Type,
+) (types.Type, mender, error) {
 	const noName = "\xff" // Names are UTF-8.
 	parts, menders, hasAny := t.Parts(), make([]mender, len(t.Fields)), false
 	t.Fields = slices.Clone(t.Fields)
@@ -180,7 +182,8 @@ func storedRow(f *iceberg.File, row ice.NestedField, fields []ice.NestedField, t
 	return t, mendParts(parts, menders), nil
 }
 
-// mendParts returns the mender of a nested value. Its parts have the menders in turn, and one without a type is dropped.
+// mendParts returns the mender of a nested value. Its parts have the menders in turn, and one without a type is
+// dropped.
 func mendParts(parts []types.Type, menders []mender) mender {
 	if !slices.ContainsFunc(menders, func(m mender) bool { return m != nil }) {
 		return nil

@@ -109,8 +109,8 @@ var tableOptions = option.Declare("iceberg", "A table of an Iceberg catalog take
 	free(option.Text("catalog-name", "", "A name for the catalog, which Flink requires")),
 	option.Text("catalog-database", "", "The database in the catalog. Unset: that of this table").OnEdit(option.IsPlace),
 	option.Text("catalog-table", "", "The table in that database. Unset: the name of this table").OnEdit(option.IsPlace),
-	free(option.Flag(createKey, "true", "Whether a sink creates the table if it is missing. It is `false` for the tables "+
-		"of a catalog; not in Flink")),
+	free(option.Flag(createKey, "true", "Whether a sink creates the table if it is missing. It is `false` for the "+
+		"tables of a catalog; not in Flink")),
 	option.Text("branch", "main", "The branch to read").OnEdit(option.IsPlace),
 	option.Family("", serverOptions), option.Family("", sourceOptions), option.Family("", sinkOptions),
 )...)

@@ -36,47 +36,65 @@ func TestStatementsAreCheckedBeforeAnythingIsCreated(t *testing.T) {
 		catalog  = "CREATE CATALOG c WITH ('type' = 'iceberg', "
 		hinted   = "CREATE TABLE t (n INT); SELECT * FROM t /*+ OPTIONS("
 	)
-	for script, want := range map[string]string{
-		catalog + "'catalog-impl' = 'org.apache.iceberg.rest.RESTCatalog', 'uri' = 'URI', 'property-version' = '1', " +
-			"'io-impl' = 'org.apache.iceberg.aws.s3.S3FileIO', 's3.region' = 'r', 'client.region' = 'r', " +
-			"'header.X-Iceberg-Access-Delegation' = 'vended-credentials', 'credential' = '${env:UNSET}')": accepted,
-		catalog + "'catalog-type' = 'hadoop', 'warehouse' = '/w')":                                       "only REST catalogs",
-		catalog + "'catalog-impl' = 'org.apache.iceberg.aws.glue.GlueCatalog')":                          "only REST catalogs",
-		catalog + "'uri' = 'thrift://localhost:9083')":                                                   "must look like https://",
-		catalog + "'warehouse' = 'w')":                                                                   "'uri' is missing",
-		catalog + "'uri' = 'URI', 'tokn' = 'x')":                                                         "did you mean 'token'?",
-		catalog + "'uri' = 'URI', 'rest.sigv4-enabled' = 'true')":                                        "use 'token' or 'credential'",
-		catalog + "'header.Authorization' = 'Bearer hidden', 'uri' = 'x')":                               "'header.Authorization' = '******'",
-		catalog + "'uri' = 'URI', 'cache-enabled' = 'true')":                                             "has no effect",
-		"CREATE TABLE t (n INT) WITH ('anything' = 'x', 'format-version' = '3')":                         accepted,
-		"CREATE TABLE t (n INT) WITH ('format-version' = '4')":                                           "want 1, 2 or 3",
-		"CREATE TABLE t (n INT) WITH ('sink.parallelism' = 'x')":                                         "want a whole number",
-		"CREATE TABLE t (n INT, m AS n)":                                                                 "only physical columns",
-		"CREATE TABLE t (ts TIMESTAMP(3), WATERMARK FOR ts AS ts)":                                       "has no WATERMARK",
-		"CREATE TABLE t (f DOUBLE PRIMARY KEY NOT ENFORCED)":                                             "cannot be part of the primary key",
-		"CREATE TABLE t AS SELECT INTERVAL '1' DAY AS i":                                                 "cannot be stored in Iceberg",
-		"CREATE TABLE t (d DATE) PARTITIONED BY (hours(d))":                                              "hour does not apply",
-		"CREATE TABLE t (a ARRAY<INT>) PARTITIONED BY (a)":                                               "identity does not apply",
-		"CREATE TABLE t (d DATE) PARTITIONED BY (day(d), month(d))":                                      "PARTITIONED BY",
-		"CREATE TABLE t (d DATE) PARTITIONED BY (day(e))":                                                "unknown stored column e",
-		"CREATE TABLE t (n INT) PARTITIONED BY (bucket(0, n))":                                           "from 1 to",
-		"CREATE TABLE t (d DATE, d_day INT) PARTITIONED BY (day(d), bucket(d, 2))":                       accepted,
-		hinted + "'snapshot-id' = '1', 'tag' = 'x') */":                                                  "each choose a snapshot",
-		hinted + "'branch' = 'b', 'tag' = 'x') */":                                                       "each choose a snapshot",
-		hinted + "'snapshot-id' = '00') */":                                                              "want the ID of a snapshot",
-		hinted + "'snapshot-id' = '1', 'streaming' = 'true') */":                                         "does not go with 'streaming'",
-		hinted + "'start-snapshot-id' = '1') */":                                                         "is for a stream",
-		hinted + "'end-snapshot-id' = '1') */":                                                           "is not supported",
-		hinted + "'monitor-interval' = '1 s') */":                                                        "'streaming' is not set",
-		hinted + "'streaming' = 'true', 'monitor-interval' = '0 s') */":                                  "above 0",
-		hinted + "'streaming' = 'true', 'starting-strategy' = 'INCREMENTAL_FROM_SNAPSHOT_ID') */":        "is missing",
-		hinted + "'streaming' = 'true', 'start-snapshot-id' = '1', 'start-snapshot-timestamp' = '1') */": "does not apply",
-
-		"CREATE TEMPORARY TABLE t (d DATE, n INT) PARTITIONED BY (day(d)) WITH ('connector' = 'filesystem', " +
-			"'path' = 'p', 'format' = 'csv'); SELECT * FROM t": "has no transforms",
+	for _, c := range []struct{ script, want string }{
+		{
+			catalog + "'catalog-impl' = 'org.apache.iceberg.rest.RESTCatalog', 'uri' = 'URI', 'property-version' = '1', " +
+				"'io-impl' = 'org.apache.iceberg.aws.s3.S3FileIO', 's3.region' = 'r', 'client.region' = 'r', " +
+				"'header.X-Iceberg-Access-Delegation' = 'vended-credentials', 'credential' = '${env:UNSET}')",
+			accepted,
+		},
+		{catalog + "'catalog-type' = 'hadoop', 'warehouse' = '/w')", "only REST catalogs"},
+		{catalog + "'catalog-impl' = 'org.apache.iceberg.aws.glue.GlueCatalog')", "only REST catalogs"},
+		{catalog + "'uri' = 'thrift://localhost:9083')", "must look like https://"},
+		{catalog + "'warehouse' = 'w')", "'uri' is missing"},
+		{catalog + "'uri' = 'URI', 'tokn' = 'x')", "did you mean 'token'?"},
+		{catalog + "'uri' = 'URI', 'rest.sigv4-enabled' = 'true')", "use 'token' or 'credential'"},
+		{catalog + "'header.Authorization' = 'Bearer hidden', 'uri' = 'x')", "'header.Authorization' = '******'"},
+		{catalog + "'uri' = 'URI', 'cache-enabled' = 'true')", "has no effect"},
+		{"CREATE TABLE t (n INT) WITH ('anything' = 'x', 'format-version' = '3')", accepted},
+		{"CREATE TABLE t (n INT) WITH ('format-version' = '4')", "want 1, 2 or 3"},
+		{"CREATE TABLE t (n INT) WITH ('sink.parallelism' = 'x')", "want a whole number"},
+		{"CREATE TABLE t (n INT, m AS n)", "only physical columns"},
+		{"CREATE TABLE t (ts TIMESTAMP(3), WATERMARK FOR ts AS ts)", "has no WATERMARK"},
+		{"CREATE TABLE t (f DOUBLE PRIMARY KEY NOT ENFORCED)", "cannot be part of the primary key"},
+		{"CREATE TABLE t AS SELECT INTERVAL '1' DAY AS i", "cannot be stored in Iceberg"},
+		{"CREATE TABLE t (d DATE) PARTITIONED BY (hours(d))", "hour does not apply"},
+		{"CREATE TABLE t (a ARRAY<INT>) PARTITIONED BY (a)", "identity does not apply"},
+		{"CREATE TABLE t (d DATE) PARTITIONED BY (day(d), month(d))", "PARTITIONED BY"},
+		{"CREATE TABLE t (d DATE) PARTITIONED BY (day(e))", "unknown stored column e"},
+		{"CREATE TABLE t (n INT) PARTITIONED BY (bucket(0, n))", "from 1 to"},
+		{"CREATE TABLE t (d DATE, d_day INT) PARTITIONED BY (day(d), bucket(d, 2))", accepted},
+		{hinted + "'snapshot-id' = '1', 'tag' = 'x') */", "each choose a snapshot"},
+		{hinted + "'branch' = 'b', 'tag' = 'x') */", "each choose a snapshot"},
+		{hinted + "'snapshot-id' = '00') */", "want the ID of a snapshot"},
+		{hinted + "'snapshot-id' = '1', 'streaming' = 'true') */", "does not go with 'streaming'"},
+		{hinted + "'start-snapshot-id' = '1') */", "is for a stream"},
+		{hinted + "'end-snapshot-id' = '1') */", "is not supported"},
+		{hinted + "'monitor-interval' = '1 s') */", "'streaming' is not set"},
+		{hinted + "'streaming' = 'true', 'monitor-interval' = '0 s') */", "above 0"},
+		{hinted + "'streaming' = 'true', 'starting-strategy' = 'INCREMENTAL_FROM_SNAPSHOT_ID') */", "is missing"},
+		{
+			hinted + "'streaming' = 'true', 'start-snapshot-id' = '1', 'start-snapshot-timestamp' = '1') */",
+			"does not apply",
+		},
+		{"CREATE TABLE t (n INT PRIMARY KEY NOT ENFORCED) WITH ('streaming' = 'true'); SELECT * FROM t", "only appended"},
+		{
+			"CREATE TABLE t (s VARCHAR(3)); ALTER TABLE t ADD (s CHAR(1), n INT); SELECT n FROM t",
+			"has the column s already] <nil>",
+		},
+		{"CREATE TABLE t (s STRING); ALTER TABLE t ADD s INT", "has a column s already"},
+		{
+			"SET 'execution.state-recovery.path' = '/s'; CREATE TABLE t (n INT); DROP TABLE t; CREATE TABLE t AS SELECT 1",
+			"lack",
+		},
+		{
+			"CREATE TEMPORARY TABLE t (d DATE, n INT) PARTITIONED BY (day(d)) WITH ('connector' = 'filesystem', " +
+				"'path' = 'p', 'format' = 'csv'); SELECT * FROM t",
+			"has no transforms",
+		},
 	} {
-		if got := plan(t, script); !strings.Contains(got, want) {
-			t.Errorf("%s:\n got %s\nwant %s", script, got, want)
+		if got := plan(t, c.script); !strings.Contains(got, c.want) {
+			t.Errorf("%s:\n got %s\nwant %s", c.script, got, c.want)
 		}
 	}
 }

@@ -92,7 +92,12 @@ func (t *table) Source(columns []int) (*connect.Source, error) {
 	}
 	scan := t.scan
 	scan.Bounds = t.fileBounds
-	return &connect.Source{Source: t.read(scan, columns)}, nil
+	source := &connect.Source{Source: t.read(scan, columns)}
+	if !source.Bounded && len(t.PrimaryKey) > 0 && !scan.SkipOverwrites {
+		source.Warnings = []string{"table `" + t.Name + "` has a primary key, but a stream delivers only appended rows, " +
+			"so the job fails when a row is updated or deleted: to read one snapshot, set 'streaming' = 'false'"}
+	}
+	return source, nil
 }
 
 // read returns a source of some columns.
