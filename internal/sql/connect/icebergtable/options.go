@@ -21,9 +21,7 @@ func free(o option.Option) option.Option { return o.OnEdit(option.IsFree) }
 // serverOptions say where the catalog and the files are.
 var serverOptions = option.Declare("iceberg catalog",
 	"These are for `CREATE CATALOG` with `'type' = 'iceberg'`, and for a table of the connector `iceberg`.",
-	free(option.Choice("catalog-type", "rest", "The kind of catalog", "rest").
-		Refusing(onlyREST, "hive", "hadoop", "glue", "jdbc", "nessie", "bigquery")),
-	option.Refused(onlyREST, "catalog-impl="+restCatalogClass),
+	option.Refused(onlyREST, "catalog-type=rest", "catalog-impl="+restCatalogClass),
 	option.Text("uri", "", "The URL of the REST catalog").Required().
 		OnEdit(option.IsAddress.Of(func(uri string) string { return strings.TrimRight(uri, "/") })),
 	option.Text("warehouse", "", "The name or location of the warehouse, if the catalog has several").
@@ -145,7 +143,6 @@ func (s *server) nameOf(database, table string) iceberg.Name {
 }
 
 func readServer(o *option.Values) *server {
-	o.Choice("catalog-type")
 	s := &server{
 		settings: map[string]string{}, secrets: map[string]option.SecretValue{},
 		base: option.SplitList(o.Text("base-namespace"), "."), defaultDatabase: o.Text("default-database"),
