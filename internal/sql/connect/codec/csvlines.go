@@ -178,10 +178,12 @@ func (d *csvDecoder) parseInts(out []int64, text string, limits []int, field int
 	return len(out)
 }
 
+var largestIntegers = [...]uint64{
+	types.TinyInt: 1<<7 - 1, types.SmallInt: 1<<15 - 1, types.Int: 1<<31 - 1, types.BigInt: 1<<63 - 1,
+}
+
 func parseNaturals(out []int64, text string, limits []int, width int, kind types.Kind) int {
-	largest := [...]uint64{
-		types.TinyInt: 1<<7 - 1, types.SmallInt: 1<<15 - 1, types.Int: 1<<31 - 1, types.BigInt: 1<<63 - 1,
-	}[kind]
+	largest := largestIntegers[kind]
 	for i := range out {
 		from, to := limits[i*width]+1, limits[i*width+1]
 		if from+8 > len(text) || uint(to-from-1) >= types.MaxShortDecimal {

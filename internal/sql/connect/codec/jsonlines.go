@@ -18,6 +18,9 @@ type lineLayout struct {
 	missing []int  // columns
 	credit  int    // rises with each line that fits
 	pause   int    // lines until the next attempt to learn
+
+	splitter *jsonscan.Layout // nil unless lines are split many at a time
+	cells    []jsonscan.Cell
 }
 
 // A layout is dropped for layoutPause lines once more than about one line in missCost does not fit.
@@ -46,6 +49,9 @@ func (d jsonLines) DecodeLines(text string, lineEnd byte, b *vector.Batch, maxRo
 	l := &d.layout
 	for b.Len < maxRows {
 		if l.tail != "" && l.tail[len(l.tail)-1] == lineEnd {
+			if length += d.addSplitRows(text[length:], b, maxRows); b.Len == maxRows {
+				break
+			}
 			if end := d.addLaidOutRow(text, length, lineEnd, b); end != failed {
 				length, l.credit = end, min(l.credit+1, maxLayoutCredit)
 				continue
@@ -72,11 +78,11 @@ func (d jsonLines) DecodeLines(text string, lineEnd byte, b *vector.Batch, maxRo
 // learnLayout takes the layout of a line that addUsualRow has just added.
 func (d *jsonDecoder) learnLayout(line string, lineEnd byte) {
 	l, o := &d.layout, d.row
-	*l = lineLayout{steps: l.steps[:0], credit: maxLayoutCredit, pause: layoutPause}
+	*l = lineLayout{steps: l.steps[:0], credit: maxLayoutCredit, pause: layoutPause, cells: l.cells}
 	if lineEnd >= ' ' { // the end of a string would be looked for beyond it
 		return
 	}
-	i := 0
+	i, flat, leads := 0, true, []string(nil)
 	for key, value := o.Find(&d.Scanner, o.Start(), 0); key != nil; key, value = o.Find(&d.Scanner, key, i) {
 		if key.Lead != line[i:value] { // there are too many keys to remember it
 			return
@@ -93,6 +99,7 @@ func (d *jsonDecoder) learnLayout(line string, lineEnd byte) {
 		case n.typ.Kind == types.Timestamp:
 			step.usual = usualTimestamp
 		}
+		flat, leads = flat && line[value] != '{' && line[value] != '[', append(leads, key.Lead)
 		l.steps, i = append(l.steps, step), d.Skip(value, 0)
 	}
 	if i == failed { // only the decoder of its type takes a value that is nested so deeply
@@ -104,6 +111,9 @@ func (d *jsonDecoder) learnLayout(line string, lineEnd byte) {
 		}
 	}
 	l.tail = string(slices.Concat([]byte(line[i:]), []byte{lineEnd}))
+	if flat {
+		l.splitter = jsonscan.NewLayout(leads, l.tail)
+	}
 }
 
 // addLaidOutRow adds the line at offset i, and returns the offset after it. If it fails, some columns are too long.

@@ -1,0 +1,7 @@
+//go:build !amd64
+
+package jsonscan
+
+const hasVectors = false
+
+func splitLines(string, []piece, *Cell, int) (lines int) { return 0 }
