@@ -42,6 +42,13 @@ func (d Dialect) Split(text string, from, to int, limits []int) bool {
 // find stores the offsets of the delimiters from limits[n] on. It returns the new n, which is beyond the length of
 // limits if they do not fit.
 func (d Dialect) find(text string, from, to int, limits []int, n int) int {
+	if hasVectors && to+64 <= len(text) {
+		return findWithVectors(text, from, to, limits, n, d.Delimiter)
+	}
+	return d.findWithWords(text, from, to, limits, n)
+}
+
+func (d Dialect) findWithWords(text string, from, to int, limits []int, n int) int {
 	pattern := uint64(d.Delimiter) * swar.Ones
 	for ; from < to; from += 64 {
 		var found uint64 // a bit for each byte

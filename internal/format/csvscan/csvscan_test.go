@@ -35,3 +35,21 @@ func TestSplitAgreesWithEncodingCSV(t *testing.T) {
 		}
 	}
 }
+
+func TestBothWaysFindTheSameDelimiters(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	for range 30000 {
+		d, text, rarity := Dialect{Delimiter: byte(r.Uint32())}, make([]byte, r.IntN(400)), 1+r.IntN(100)
+		for i := range text {
+			text[i] = d.Delimiter + byte(r.IntN(rarity))
+		}
+		to, size := r.IntN(len(text)+1), 1+r.IntN(100)
+		from, first := r.IntN(to+1), 1+r.IntN(size)
+		got, want := make([]int, size+1), make([]int, size+1) // the last ones must stay zero
+		n := d.find(string(text), from, to, got[:size], first)
+		wanted := d.findWithWords(string(text), from, to, want[:size], first)
+		if min(n, size+1) != wanted || got[size] != 0 || n <= size && !slices.Equal(got, want) {
+			t.Fatalf("%q in %q: got %d with %v, want %d with %v", d.Delimiter, text[from:to], n, got, wanted, want)
+		}
+	}
+}
