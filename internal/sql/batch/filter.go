@@ -114,11 +114,18 @@ func (f *RuntimeFilter) Test() func(values []int64, keep []bool) {
 	if !f.sparse {
 		return nil
 	}
-	bitmap, least := f.bitmap, f.Ranges[0].Min
-	return func(values []int64, keep []bool) {
-		for i, x := range values {
-			keep[i] = bit(keep[i])&bitAt(bitmap, uint64(x-least)) != 0
-		}
+	return keySet{f.bitmap, f.Ranges[0].Min}.test
+}
+
+// keySet takes the place of a closure, in which the compiler would not inline the calls.
+type keySet struct {
+	bitmap []uint64
+	least  int64
+}
+
+func (s keySet) test(values []int64, keep []bool) {
+	for i, x := range values {
+		keep[i] = bit(keep[i])&bitAt(s.bitmap, uint64(x-s.least)) != 0
 	}
 }
 
