@@ -4,6 +4,7 @@
 //	clip        shortens text for messages, and suggests spellings
 //	fileaccess  keeps SQL from the files and variables of its cluster
 //	fsync       makes files durable
+//	hugeheap    huge pages for the heap
 //	landlock    takes rights from child processes
 //	proc        figures of processes and the machine
 //	rawmem      unsafe access to values of any type

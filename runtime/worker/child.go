@@ -14,6 +14,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/sys/hugeheap"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
@@ -61,6 +62,7 @@ func RunChild(ctx context.Context, compiled *graph.Compiled, resources Resources
 		return exitProtocol
 	}
 	limitStack()
+	hugeheap.Reserve(smallHeap, 0)
 	if tuner := tuneGC(); tuner != nil {
 		defer tuner.Stop()
 	}
@@ -119,6 +121,9 @@ const (
 	minMaxStack = 32 << 20
 	maxStack    = 128 << 20
 )
+
+// smallHeap is the part of the heap that keeps small pages, so that a worker with little state takes little memory.
+const smallHeap = 2 * DefaultGCRoom
 
 // tuneGC starts the tuner unless the user has set GOGC.
 func tuneGC() *GCTuner {
