@@ -1,6 +1,9 @@
 package jsonscan
 
-import "math"
+import (
+	"math"
+	"strings"
+)
 
 // Layout is all text of a line but its values. It splits many such lines in one call, with the processor's vector
 // instructions.
@@ -34,6 +37,12 @@ const (
 // lookahead is how many bytes must follow the start of a piece.
 const lookahead = 96
 
+// IsFlat reports whether Split finds the end of a value.
+func IsFlat(value string) bool {
+	const toClosing = ']' - '[' // as from '{' to '}'
+	return value[0] != '[' && value[0] != '{' || strings.IndexByte(value, value[0]+toClosing) == len(value)-1
+}
+
 // NewLayout returns the layout of lines that have a value after each of the leads, and then the tail with the line's
 // end. It returns nil if the processor lacks the instructions.
 func NewLayout(leads []string, tail string) *Layout {
@@ -59,8 +68,8 @@ func (l *Layout) add(text string) {
 }
 
 // Split fills cells with the values of the first lines of text, line by line, and returns the number of those lines.
-// It stops before a line that has another layout, an array or object, or a control character in a string, and may stop
-// before one that ends in the last 96 bytes.
+// It stops before a line that has another layout or a control character in a value, and may stop before one that ends
+// in the last 96 bytes. An array ends at its first closing bracket, and an object at its first closing brace.
 func (l *Layout) Split(text string, cells []Cell) (lines int) {
 	if lines = len(cells) / l.values; lines == 0 || len(text) < lookahead {
 		return 0

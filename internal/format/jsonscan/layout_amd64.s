@@ -143,7 +143,13 @@ digits:
 
 	// Other text without quotes ends before a comma, a closing brace, white space or a control character.
 bare:
-	MOVQ $const_Unchecked, R13
+	MOVQ    $const_Unchecked, R13
+	MOVL    Cell_From(DI), AX
+	MOVBLZX (SI)(AX*1), R12
+	CMPL    R12, $'['
+	JEQ     nested
+	CMPL    R12, $'{'
+	JEQ     nested
 
 bareByte:
 	CMPQ    DX, R8
@@ -155,11 +161,30 @@ bareByte:
 	JEQ     value
 	CMPL    AX, $' '
 	JLE     value
-	ORL     $0x20, AX             // turns an opening bracket into a brace
-	CMPL    AX, $'{'
-	JEQ     done
 	INCQ    DX
 	JMP     bareByte
+
+nested:
+	ADDL         $2, R12          // the closing bracket or brace
+	VMOVD        R12, X4
+	VPBROADCASTB X4, Y4
+
+inside:
+	CMPQ      DX, R8
+	JGT       done
+	VMOVDQU   (SI)(DX*1), Y0
+	VPCMPEQB  Y0, Y4, Y1
+	VPCMPGTB  Y0, Y10, Y2
+	VPANDN    Y2, Y0, Y2          // passes the bytes outside ASCII
+	VPOR      Y1, Y2, Y1
+	VPMOVMSKB Y1, AX
+	TZCNTL    AX, AX
+	LEAQ      (DX)(AX*1), DX
+	JCS       inside
+	CMPB      (SI)(DX*1), R12
+	JNE       done
+	INCQ      DX
+	JMP       value
 
 unusualString:
 	MOVQ $const_Unchecked, R13

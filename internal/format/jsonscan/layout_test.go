@@ -14,6 +14,7 @@ var (
 	plainString = regexp.MustCompile(`^"[ !#-\[\]-\x7f]*"`)
 	otherString = regexp.MustCompile(`^"([^"\\\x00-\x1f]|\\[^\x00-\x1f])*"`)
 	natural     = regexp.MustCompile(`^(0|[1-9]\d{0,15})[,}]`)
+	nested      = regexp.MustCompile(`^(\[[^\]\x00-\x1f]*\]|\{[^}\x00-\x1f]*\})`)
 	bareText    = regexp.MustCompile(`^[^,}\x00- ]*`)
 )
 
@@ -32,7 +33,9 @@ func splitPortably(text string, leads []string, tail string) (cells []Cell, ends
 				value = otherString.FindString(rest)
 			case natural.MatchString(rest):
 				c.Natural, _ = strconv.ParseInt(value, 10, 64)
-			case strings.HasPrefix(rest, `"`) || strings.ContainsAny(value, "[{"):
+			case nested.MatchString(rest):
+				value = nested.FindString(rest)
+			case strings.IndexAny(rest, `"[{`) == 0:
 				return cells, ends
 			}
 			i = int(c.From) + len(value)
@@ -54,7 +57,8 @@ func TestLayoutSplitsAsItsPortableTwin(t *testing.T) {
 		return
 	}
 	values := rapid.OneOf(rapid.StringMatching(`\d{1,20}`), rapid.StringMatching(`"[a-z ,}]{0,150}"`),
-		rapid.StringMatching(`"([a-z]{0,40}(é|\\"|\\\\|\\n|日本語)){1,4}"`), rapid.StringMatching(`-?\d\.\d|null|0`))
+		rapid.StringMatching(`"([a-z]{0,40}(é|\\"|\\\\|\\n|日本語)){1,4}"`), rapid.StringMatching(`-?\d\.\d|null|0`),
+		rapid.StringMatching(`\[[a-zé",{}]{0,80}\]|\{[a-z":\[\]]{0,40}\}`))
 	rapid.Check(t, func(t *rapid.T) {
 		leads := rapid.SliceOfN(rapid.StringMatching(`, ?"[a-z]{0,70}": ?`), 1, 5).Draw(t, "leads")
 		tail := rapid.SampledFrom([]string{"}\n", " }\r\n"}).Draw(t, "tail")

@@ -99,8 +99,8 @@ func (d *jsonDecoder) learnLayout(line string, lineEnd byte) {
 		case n.typ.Kind == types.Timestamp:
 			step.usual = usualTimestamp
 		}
-		flat, leads = flat && line[value] != '{' && line[value] != '[', append(leads, key.Lead)
-		l.steps, i = append(l.steps, step), d.Skip(value, 0)
+		l.steps, leads, i = append(l.steps, step), append(leads, key.Lead), d.Skip(value, 0)
+		flat = flat && i != failed && jsonscan.IsFlat(line[value:i])
 	}
 	if i == failed { // only the decoder of its type takes a value that is nested so deeply
 		return
