@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats"
 )
@@ -39,7 +37,9 @@ type RecordAttributes struct {
 	LeaderEpoch   int32  // negative if the record's format has none
 }
 
-var timestampTypes = [...]string{"NoTimestampType", "CreateTime", "LogAppendTime"} // from -1 on
+const createTime, logAppendTime = "CreateTime", "LogAppendTime"
+
+var timestampTypes = [...]string{"NoTimestampType", createTime, logAppendTime} // from -1 on
 
 func withContext[C any](ctx context.Context, codec C) C {
 	if user, ok := any(codec).(interface{ UseContext(context.Context) }); ok {
@@ -98,7 +98,6 @@ type batchReader[T any] struct {
 	*partition
 	format     BatchFormat[T]
 	decoder    BatchDecoder[T]
-	message    RawMessage
 	attributes RecordAttributes
 	begun      begunRecord
 }
@@ -106,7 +105,6 @@ type batchReader[T any] struct {
 func (r *batchReader[T]) Next(v *T) (int64, stream.Status, error) {
 	r.decoder.Reset()
 	for from, to := 0, 0; ; {
-		before := r.position
 		record, status := r.nextRecord()
 		if record == nil && to == from {
 			r.ended = status == stream.End
@@ -115,7 +113,8 @@ func (r *batchReader[T]) Next(v *T) (int64, stream.Status, error) {
 		if record == nil {
 			return stream.NoTimestamp, r.emit(v, from, to), nil
 		}
-		rows, err := r.decoder.Add(r.messageOf(record))
+		r.attributes = r.batch.RecordAttributes
+		rows, err := r.decoder.Add(&record.RawMessage)
 		if err == nil && record.Offset == r.begun.Offset && to == 0 {
 			from = min(max(r.begun.Rows, 0), rows)
 		}
@@ -125,13 +124,13 @@ func (r *batchReader[T]) Next(v *T) (int64, stream.Status, error) {
 		case err != nil && to == from:
 			return 0, stream.Record, undecodable(record, err)
 		case err != nil:
-			r.unread(before)
+			r.unread()
 			return stream.NoTimestamp, r.emit(v, from, to), nil //nolint:nilerr // the next call reports it
 		case rows-from < r.format.MaxRows:
 			to = rows
 		default:
 			if rows-from > r.format.MaxRows {
-				r.unread(before)
+				r.unread()
 				r.begun = begunRecord{record.Offset, from + r.format.MaxRows - to}
 			}
 			return stream.NoTimestamp, r.emit(v, from, from+r.format.MaxRows), nil
@@ -142,25 +141,6 @@ func (r *batchReader[T]) Next(v *T) (int64, stream.Status, error) {
 func (r *batchReader[T]) emit(v *T, from, to int) stream.Status {
 	r.decoder.Rows(v, from, to)
 	return stream.Record
-}
-
-// unread makes nextRecord return its last record again.
-func (r *batchReader[T]) unread(before position) { r.read, r.position = r.read-1, before }
-
-func (r *batchReader[T]) messageOf(record *kgo.Record) *RawMessage {
-	r.attributes.TimestampType = timestampTypes[record.Attrs.TimestampType()+1]
-	r.attributes.LeaderEpoch = record.LeaderEpoch
-	m := &r.message
-	m.Key, m.Value, m.NoKey, m.Tombstone = record.Key, record.Value, record.Key == nil, record.Value == nil
-	m.Topic, m.Partition, m.Offset, m.Headers = record.Topic, record.Partition, record.Offset, m.Headers[:0]
-	m.Time = record.Timestamp
-	if eventTime(record) == stream.NoTimestamp {
-		m.Time = time.Time{}
-	}
-	for _, h := range record.Headers {
-		m.Headers = append(m.Headers, Header(h))
-	}
-	return m
 }
 
 // Position implements stream.Positioner.
@@ -184,7 +164,7 @@ type BatchEncoder[T any] interface {
 
 // WriteBatches is like WriteMessages for the rows of batches, which it borrows. Each subtask calls newEncoder.
 func WriteBatches[T any](config SinkConfig, newEncoder func() BatchEncoder[T]) stream.Sink[T] {
-	open := WriteMessages(config, formats.Bytes(), formats.Bytes())
+	open := writeMessages(config, formats.Bytes(), formats.Bytes(), true)
 	info := stream.SinkInfo{
 		Name: strings.TrimSpace("Kafka " + config.Topic), Faults: config.faults(false), Claim: config.claim(),
 	}

@@ -9,18 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/engine/refill"
-)
-
-// Bounds of a fetch from one broker. A subtask holds up to three: in the client, queued and being read.
-const (
-	maxFetchBytes     = 2 << 20
-	maxPartitionBytes = 256 << 10
 )
 
 // consumer is the client of one source subtask. It fetches the subtask's partitions into their queues.
@@ -33,10 +26,12 @@ type consumer struct {
 	config     *SourceConfig
 	subscribed func(topic string) bool
 	client     *kgo.Client
+	unpacker   *unpacker
 
-	stop    context.CancelFunc
-	running sync.WaitGroup
-	changed chan struct{} // a partition waits for the monitor to assign it
+	stop     context.CancelFunc
+	running  sync.WaitGroup
+	changed  chan struct{} // a partition waits for the monitor to assign it
+	unrouted chan struct{} // one waits for findLeaders
 
 	metrics           operator.MetricGroup
 	skippedTombstones *operator.Counter // nil: they are emitted
@@ -45,9 +40,9 @@ type consumer struct {
 	behindTransactions atomic.Int64
 
 	mu         sync.Mutex
-	room       sync.Cond // the fetcher waits for it
+	room       sync.Cond // the fetchers wait for it
 	partitions map[Partition]*partition
-	polling    bool // the fetcher waits for the brokers, not for room
+	fetchers   map[int32]*fetcher // by broker
 }
 
 func newConsumer(task *stream.RuntimeContext, config *SourceConfig, skipTombstones bool) (*consumer, error) {
@@ -56,10 +51,7 @@ func newConsumer(task *stream.RuntimeContext, config *SourceConfig, skipTombston
 		[]kgo.Opt{
 			kgo.FetchMaxBytes(maxFetchBytes), kgo.FetchMaxPartitionBytes(maxPartitionBytes),
 			kgo.FetchMaxWait(500 * time.Millisecond),
-		},
-		kgo.FetchIsolationLevel(config.isolation().level()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.KeepControlRecords(), // the position must pass a transaction marker at the end of a partition
-		kgo.WithPools(new(recordPool)))
+		})
 	if err != nil {
 		return nil, config.Cluster.reword(err)
 	}
@@ -67,7 +59,8 @@ func newConsumer(task *stream.RuntimeContext, config *SourceConfig, skipTombston
 		filling: refill.FillingOf(task.Context()) != nil,
 		task:    task, config: config, subscribed: config.subscription(), client: client, changed: make(chan struct{}, 1),
 		metrics: task.Metrics().Group("KafkaSourceReader", ""), partitions: map[Partition]*partition{},
-		retentions: map[string]time.Duration{},
+		retentions: map[string]time.Duration{}, unrouted: make(chan struct{}, 1), fetchers: map[int32]*fetcher{},
+		unpacker: newUnpacker(client, config.isolation()),
 	}
 	c.room.L = &c.mu
 	group := config.commitGroup()
@@ -87,12 +80,12 @@ func newConsumer(task *stream.RuntimeContext, config *SourceConfig, skipTombston
 	task.Gauge("currentFetchEventTimeLag", func() float64 { return float64(c.fetchLag.Load()) })
 	ctx, stop := context.WithCancel(task.Context())
 	c.stop = stop
-	c.running.Go(func() { c.fetch(ctx) })
+	c.running.Go(func() { c.findLeaders(ctx) })
 	c.running.Go(func() { c.monitor(ctx) })
 	return c, nil
 }
 
-// open adds a partition. The monitor checks its position and assigns it to the client.
+// open adds a partition. The monitor checks its position and assigns it to the fetchers.
 func (c *consumer) open(split stream.Split) (*partition, error) {
 	var data splitData
 	if err := json.Unmarshal(split.Data, &data); err != nil || data.Topic == "" {
@@ -111,7 +104,9 @@ func (c *consumer) open(split stream.Split) (*partition, error) {
 	}
 	p := &partition{
 		Partition: data.Partition, consumer: c, stop: data.Stop, position: start, fetched: start, wake: func() {},
+		current: chunk{after: start},
 	}
+	p.record.Topic, p.record.Partition = p.Topic, p.Number
 	if c.filling && c.config.Role == Target { // others may write to it until the switch
 		p.stop = unbounded
 	}
@@ -146,7 +141,7 @@ func signal(c chan<- struct{}) {
 func (c *consumer) Close() error {
 	c.stop()
 	c.mu.Lock()
-	c.room.Signal()
+	c.room.Broadcast()
 	c.mu.Unlock()
 	c.running.Wait()
 	c.finishCommits()
@@ -169,75 +164,6 @@ func (c *consumer) pendingRecords() (sum float64) {
 	return sum
 }
 
-func (c *consumer) fetch(ctx context.Context) {
-	for c.awaitRoom(ctx) {
-		fetches := c.client.PollFetches(ctx)
-		if ctx.Err() != nil {
-			return
-		}
-		c.mu.Lock()
-		c.polling = false
-		fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-			if err := c.deliver(f); err != nil {
-				c.fail(err)
-			}
-		})
-		c.mu.Unlock()
-	}
-}
-
-// awaitRoom waits until the task has taken all that was queued for partitions that are not paused.
-func (c *consumer) awaitRoom(ctx context.Context) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for ctx.Err() == nil && c.backlogged() {
-		c.room.Wait()
-	}
-	c.polling = true
-	return ctx.Err() == nil
-}
-
-func (c *consumer) backlogged() bool {
-	for _, p := range c.partitions {
-		if len(p.queue) > 0 && !p.paused {
-			return true
-		}
-	}
-	return false
-}
-
-// deliver queues the records of one partition. The lock is held.
-func (c *consumer) deliver(f kgo.FetchTopicPartition) error {
-	p := c.partitions[Partition{f.Topic, f.Partition}]
-	if p == nil || !p.assigned {
-		if f.Err != nil && !isTransient(f.Err) && f.Partition < 0 {
-			return fmt.Errorf("fetch topic %s: %w", f.Topic, f.Err)
-		}
-		return nil
-	}
-	if len(f.Records) > 0 {
-		last := f.Records[len(f.Records)-1]
-		c.fetchLag.Store(time.Since(last.Timestamp).Milliseconds())
-		p.end.Store(max(p.end.Load(), f.HighWatermark))
-		p.stable = p.stable || f.LastStableOffset > 0 && last.Offset+1 == f.LastStableOffset
-		p.push(chunk{records: f.Records, after: position{last.Offset + 1, p.fetched.TopicID, last.LeaderEpoch}})
-	}
-	if truncated, ok := errors.AsType[*kgo.ErrDataLoss](f.Err); ok {
-		return c.lose(p, positionAt(truncated.ResetTo, p.fetched.TopicID), 0, fmt.Errorf(
-			"%v was truncated from offset %d to %d, probably by an unclean leader election",
-			p.Partition, truncated.ConsumedTo, truncated.ResetTo))
-	}
-	switch {
-	case f.Err == nil:
-	case isAny(f.Err, kerr.OffsetOutOfRange, kerr.UnknownTopicID, kerr.UnknownTopicOrPartition):
-		p.unassign() // the monitor finds out what has happened
-	case kerr.IsRetriable(f.Err) && !errors.Is(f.Err, kerr.CorruptMessage):
-	default:
-		return fmt.Errorf("fetch %v at offset %d: %w", p.Partition, p.fetched.Offset, f.Err)
-	}
-	return nil
-}
-
 // lose handles records that cannot be read any more. The lock is held.
 func (c *consumer) lose(p *partition, resume position, missing int64, cause error) error {
 	if c.filling { // nobody has consented to this gap
@@ -249,16 +175,3 @@ func (c *consumer) lose(p *partition, resume position, missing int64, cause erro
 	p.push(chunk{after: resume, lost: cause, missing: missing})
 	return nil
 }
-
-// recordPool reuses the client's records, which are about as large as a typical message. It is a kgo.PoolRecords.
-// It must not reuse their bytes, to which the rows of a BatchDecoder refer.
-type recordPool struct{ pool sync.Pool }
-
-func (p *recordPool) GetRecords(n int) []kgo.Record {
-	if records, ok := p.pool.Get().(*[]kgo.Record); ok && cap(*records) >= n && cap(*records) <= 4*n {
-		return *records
-	}
-	return make([]kgo.Record, n, n+n/8)
-}
-
-func (p *recordPool) PutRecords(records []kgo.Record) { p.pool.Put(&records) }

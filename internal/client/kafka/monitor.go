@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -31,8 +30,8 @@ const (
 	warnInterval = time.Minute
 )
 
-// monitor assigns partitions to the client and keeps their end offsets up to date. The client reports neither empty
-// fetches nor outages, so only this tells an idle partition from an unreachable one.
+// monitor assigns partitions to the fetchers and keeps their end offsets up to date. That tells an idle partition from
+// an unreachable one.
 func (c *consumer) monitor(ctx context.Context) {
 	ticker := time.NewTicker(sampleInterval)
 	defer ticker.Stop()
@@ -70,7 +69,7 @@ func (c *consumer) sample(ctx context.Context, stale *time.Timer) error {
 	if err := c.assign(ctx, ends, topicIDs); err != nil {
 		return err
 	}
-	return cmp.Or(endErr, c.skipGaps(ctx))
+	return cmp.Or(endErr, c.findBlocked(ctx))
 }
 
 // pick returns the partitions for which keep, called under the lock, is true.
@@ -119,7 +118,7 @@ func topicID(t *kmsg.MetadataResponseTopic) string {
 
 func isOtherTopic(was, is string) bool { return was != "" && is != "" && was != is }
 
-// checkTopic notices that the topic of a partition was deleted or replaced. The lock is held.
+// checkTopic notices that the topic of a partition was deleted or replaced, or its leader. The lock is held.
 func (c *consumer) checkTopic(p *partition, t *kmsg.MetadataResponseTopic) (exists bool, err error) {
 	if err = topicError(p.Topic, t); err == nil && int(p.Number) >= len(t.Partitions) {
 		err = fmt.Errorf("%v %w", p.Partition, errNoTopic)
@@ -128,6 +127,9 @@ func (c *consumer) checkTopic(p *partition, t *kmsg.MetadataResponseTopic) (exis
 		p.missingSince, p.dormant = time.Time{}, false
 		if err == nil && isOtherTopic(p.fetched.TopicID, topicID(t)) {
 			p.unassign()
+		}
+		if _, epoch := leaderOf(t, p.Number); p.route != nil && epoch > p.route.epoch {
+			p.reroute() // a leader that is cut off from the cluster may not know that it was replaced
 		}
 		return err == nil, err
 	}
@@ -176,7 +178,7 @@ func (c *consumer) unreachableSplits() float64 {
 	})))
 }
 
-// assign lets the client fetch the reachable partitions that it does not fetch yet.
+// assign starts fetching the reachable partitions that are not fetched yet.
 func (c *consumer) assign(ctx context.Context, ends map[Partition]int64, topicIDs map[string]string) error {
 	waiting := c.pick(func(p *partition) bool {
 		_, reachable := ends[p.Partition]
@@ -185,38 +187,19 @@ func (c *consumer) assign(ctx context.Context, ends map[Partition]int64, topicID
 	starts, listErr := listOffsets(ctx, c.client, waiting, logStart, readUncommitted)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	offsets := map[string]map[int32]kgo.Offset{}
 	for name, start := range starts {
 		p := c.partitions[name]
 		if p == nil {
 			continue
 		}
-		if isOtherTopic(p.fetched.TopicID, topicIDs[name.Topic]) {
-			c.forgetTopic(name.Topic, topicIDs[name.Topic])
-		}
 		if ready, err := c.seek(p, positionAt(start, topicIDs[name.Topic]), ends[name]); err != nil {
 			return err
-		} else if !ready {
-			continue
+		} else if ready {
+			p.assigned, p.sampled = true, -1
+			p.reroute()
 		}
-		if offsets[name.Topic] == nil {
-			offsets[name.Topic] = map[int32]kgo.Offset{}
-		}
-		offsets[name.Topic][name.Number] = kgo.NewOffset().At(p.fetched.Offset).WithEpoch(p.fetched.Epoch)
-		p.assigned, p.sampled = true, -1
 	}
-	c.client.AddConsumePartitions(offsets)
 	return listErr
-}
-
-// forgetTopic makes the client drop a topic that was replaced, unless it fetches the new one already. The lock is held.
-func (c *consumer) forgetTopic(topic, newID string) {
-	for _, p := range c.partitions {
-		if p.Topic == topic && p.assigned && p.fetched.TopicID == newID {
-			return
-		}
-	}
-	c.client.PurgeTopicsFromConsuming(topic)
 }
 
 // seek checks that the position of a partition is within its log, which reaches from start to end. The lock is held.
@@ -246,9 +229,8 @@ func (c *consumer) seek(p *partition, start position, end int64) (ready bool, er
 	return err == nil, err
 }
 
-// skipGaps advances stalled partitions over offsets that have no records to deliver, because they were compacted or
-// aborted. The client skips them silently, so such a partition would neither become idle nor reach its stop offset.
-func (c *consumer) skipGaps(ctx context.Context) error {
+// findBlocked counts the partitions that have long been stalled by an open transaction.
+func (c *consumer) findBlocked(ctx context.Context) error {
 	from := map[Partition]int64{}
 	stalled := c.pick(func(p *partition) bool {
 		if !p.assigned {
@@ -256,28 +238,16 @@ func (c *consumer) skipGaps(ctx context.Context) error {
 		}
 		before := p.sampled
 		p.sampled, from[p.Partition] = p.fetched.Offset, p.fetched.Offset
-		return c.polling && p.reachable && len(p.queue) == 0 && before == p.sampled && before < p.end.Load()
+		return p.reachable && len(p.queue) == 0 && before == p.sampled && before < p.end.Load()
 	})
 	readable, err := listOffsets(ctx, c.client, stalled, logEnd, c.config.isolation())
 	var blocked int64
-	defer func() { c.behindTransactions.Store(blocked) }()
 	for name, end := range readable {
-		if from[name] >= end {
-			if c.noteBlocked(name, end) >= hangingAfter {
-				blocked++
-			}
-			continue
+		if from[name] >= end && c.noteBlocked(name, end) >= hangingAfter {
+			blocked++
 		}
-		fetched, next, err := fetchOnce(ctx, c.client, name, from[name], c.config.isolation())
-		if err != nil || len(fetched.Records) > 0 || next <= from[name] {
-			continue // the client's own fetch meets the same error or records
-		}
-		c.mu.Lock()
-		if p := c.partitions[name]; p != nil && p.assigned && p.fetched.Offset == from[name] {
-			p.push(chunk{after: positionAt(next, p.fetched.TopicID)})
-		}
-		c.mu.Unlock()
 	}
+	c.behindTransactions.Store(blocked)
 	return err
 }
 

@@ -6,8 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/operator"
 )
@@ -27,10 +25,26 @@ func positionAt(offset int64, topicID string) position { return position{offset,
 
 // chunk is a step forward in a partition: fetched records, or a jump over offsets that have none.
 type chunk struct {
-	records []*kgo.Record
+	batches []fetchedBatch
+	records int   // that were not aborted, with transaction markers
+	maxTime int64 // of the last batch, in milliseconds
 	after   position
 	lost    error // why records before it are skipped; nil: none are
 	missing int64 // how many, 0: unknown
+}
+
+// cursor is the place of a record in a chunk.
+type cursor struct {
+	batch int
+	read  int // records of the batch
+	at    int // in their bytes
+}
+
+// bookmark is what it takes to read a record again.
+type bookmark struct {
+	cursor
+	offset int64
+	epoch  int32
 }
 
 // partition is the reader of one split, without the record type.
@@ -43,17 +57,22 @@ type partition struct {
 	// Owned by the task:
 	position  position
 	current   chunk
-	read      int        // of current.records
-	ended     bool       // the task was told that there are no more records
-	following *following // nil unless it is read for a refill
+	cursor    cursor        // in current
+	record    record        // the one before cursor
+	batch     *fetchedBatch // of record
+	before    bookmark      // of record
+	ended     bool          // the task was told that there are no more records
+	following *following    // nil unless it is read for a refill
 
 	// Guarded by consumer.mu:
 	queue      []chunk
 	fetched    position        // after the queue
-	assigned   bool            // the client fetches it
+	assigned   bool            // its position is checked, so it may be fetched
+	route      *route          // nil unless it is assigned and its leader is known
+	failures   int             // of requests since the last good fetch
+	servedIn   int64           // the round of its fetcher that last had records for it
 	dormant    bool            // the topic is deleted or no longer subscribed
 	paused     bool            // by watermark alignment
-	suspended  bool            // in the client, because it is paused and its queue is full
 	reachable  bool            // end is recent
 	lostAt     time.Time       // since when it is not; zero if it is, or has not been asked for yet
 	stable     bool            // it has once been fetched up to an open transaction, or to its end
@@ -76,15 +95,20 @@ type partition struct {
 const gaugeStride = 32
 
 // nextRecord returns the next record, or nil and the reason. The record is valid until the next call.
-func (p *partition) nextRecord() (*kgo.Record, stream.Status) {
-	for {
-		if p.read == len(p.current.records) {
+func (p *partition) nextRecord() (*record, stream.Status) {
+	for r, at := &p.record, &p.cursor; ; {
+		if at.batch == len(p.current.batches) {
 			if status := p.advance(); status != stream.Record {
 				return nil, status
 			}
 			continue
 		}
-		r := p.current.records[p.read]
+		b := &p.current.batches[at.batch]
+		end, ok := b.parse(at.at, r)
+		if !ok {
+			p.consumer.fail(fmt.Errorf("%v: the record batch at offset %d is malformed", p.Partition, b.baseOffset))
+			return nil, stream.Waiting
+		}
 		if r.Offset >= p.stop {
 			p.position = positionAt(p.stop, p.position.TopicID)
 			return nil, stream.End
@@ -92,27 +116,32 @@ func (p *partition) nextRecord() (*kgo.Record, stream.Status) {
 		if p.holdsAt(r.Offset) {
 			return nil, stream.Waiting
 		}
-		p.read++
-		p.position.Offset, p.position.Epoch = r.Offset+1, r.LeaderEpoch
-		if p.read%gaugeStride == 0 {
+		p.before = bookmark{*at, p.position.Offset, p.position.Epoch}
+		if at.read, at.at = at.read+1, end; at.read == b.count {
+			*at = cursor{batch: at.batch + 1}
+		}
+		p.batch, p.position.Offset, p.position.Epoch = b, r.Offset+1, b.LeaderEpoch
+		if at.read%gaugeStride == 0 {
 			p.offset.Store(p.position.Offset)
 		}
-		switch {
-		case r.Attrs.IsControl():
-		case r.Value == nil && p.consumer.skippedTombstones != nil:
-			p.consumer.skippedTombstones.Add(1)
-		default:
+		if !r.Tombstone || p.consumer.skippedTombstones == nil {
 			return r, stream.Record
 		}
+		p.consumer.skippedTombstones.Add(1)
 	}
 }
 
-// advance moves on to the next chunk.
+// unread makes nextRecord return its last record again.
+func (p *partition) unread() {
+	p.cursor, p.position.Offset, p.position.Epoch = p.before.cursor, p.before.offset, p.before.epoch
+}
+
+// advance moves past the rest of the current chunk, which has no records, and on to the next one.
 func (p *partition) advance() stream.Status {
-	for _, r := range p.current.records {
-		r.Recycle()
+	if p.current.after.Offset > p.position.Offset {
+		p.moveTo(p.current.after)
 	}
-	p.current, p.read = chunk{}, 0
+	p.current, p.cursor, p.batch = chunk{after: p.position}, cursor{}, nil
 	p.offset.Store(p.position.Offset)
 	if p.position.Offset >= p.stop {
 		return stream.End
@@ -125,11 +154,16 @@ func (p *partition) advance() stream.Status {
 		p.consumer.task.ReportMissing(next.missing, next.lost)
 	}
 	p.current = next
-	if len(next.records) == 0 {
-		p.position = next.after
-		p.position.Offset = min(p.position.Offset, p.stop)
+	if len(next.batches) == 0 {
+		p.moveTo(next.after)
 	}
 	return stream.Record
+}
+
+func (p *partition) moveTo(next position) {
+	if p.position = next; next.Offset > p.stop {
+		p.position = positionAt(p.stop, next.TopicID)
+	}
 }
 
 // take returns the first chunk of the queue. Without one, the partition is idle only if it is known to have no more
@@ -149,10 +183,9 @@ func (p *partition) take() (chunk, stream.Status) {
 	}
 	next := p.queue[0]
 	p.queue[0] = chunk{}
-	if p.queue = p.queue[1:]; len(p.queue) == 0 {
-		c.room.Signal()
+	if p.queue = p.queue[1:]; len(p.queue) == fullQueue-1 {
+		c.room.Broadcast()
 	}
-	p.regulate()
 	return next, stream.Record
 }
 
@@ -163,32 +196,13 @@ func (p *partition) push(c chunk) {
 		return
 	}
 	p.queue, p.fetched = append(p.queue, c), c.after
-	p.regulate()
 	p.wake()
 }
 
-// regulate stops fetching while alignment holds the partition back, but only once its queue is full: the client drops
-// what it has prefetched, and alignment pauses briefly and often. The lock is held.
-func (p *partition) regulate() {
-	const full = 2
-	suspend := p.paused && len(p.queue) >= full
-	if suspend == p.suspended {
-		return
-	}
-	p.suspended = suspend
-	if suspend {
-		p.consumer.client.PauseFetchPartitions(byTopic([]Partition{p.Partition}))
-	} else {
-		p.consumer.client.ResumeFetchPartitions(byTopic([]Partition{p.Partition}))
-	}
-}
-
-// unassign makes the client stop fetching the partition. The lock is held.
+// unassign stops fetching the partition. The lock is held.
 func (p *partition) unassign() {
-	if p.assigned {
-		p.assigned = false
-		p.consumer.client.RemoveConsumePartitions(byTopic([]Partition{p.Partition}))
-	}
+	p.assigned, p.route = false, nil
+	p.consumer.room.Broadcast()
 }
 
 // Pause implements stream.Pauser.
@@ -201,8 +215,7 @@ func (p *partition) setPaused(paused bool) {
 	p.consumer.mu.Lock()
 	defer p.consumer.mu.Unlock()
 	p.paused = paused
-	p.regulate()
-	p.consumer.room.Signal()
+	p.consumer.room.Broadcast()
 }
 
 // SetWake implements stream.Waker.
@@ -220,13 +233,10 @@ func (p *partition) Close() error {
 	c := p.consumer
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p.position.Offset >= p.stop { // otherwise the client is about to close
-		p.unassign()
-	}
+	p.unassign()
 	delete(c.partitions, p.Partition)
-	p.queue, p.current = nil, chunk{}
+	p.queue, p.current, p.cursor = nil, chunk{}, cursor{}
 	p.metrics.Remove()
-	c.room.Signal()
 	return nil
 }
 

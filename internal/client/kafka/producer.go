@@ -41,11 +41,15 @@ type producer struct {
 	cancel context.CancelCauseFunc
 	failed atomic.Bool
 
-	progress atomic.Bool // a record was acknowledged since watchDelivery last looked
-	watching sync.WaitGroup
+	progress atomic.Bool    // a record was acknowledged since watchDelivery last looked
+	running  sync.WaitGroup // watchDelivery, and the lanes of senders
 
-	shared       *kgo.Client   // for requests, and for the records of an at-least-once sink
-	client       *kgo.Client   // takes the records; nil: no transaction has begun
+	// byBatch says that a sender takes the records. Otherwise client does, because a user's ClientOptions may bring
+	// partitioners, hooks and other things that need the producer of franz-go.
+	byBatch      bool
+	sender       *sender
+	shared       *kgo.Client   // for requests
+	client       *kgo.Client   // shared, or that of the open transaction; nil: none has begun
 	transactions *transactions // nil: at least once
 
 	slab  *slab
@@ -54,9 +58,9 @@ type producer struct {
 	written witness
 }
 
-func newProducer(task *stream.RuntimeContext, config *SinkConfig) (_ *producer, err error) {
+func newProducer(task *stream.RuntimeContext, config *SinkConfig, byBatch bool) (_ *producer, err error) {
 	p := &producer{task: task, config: config, maxBytes: cmp.Or(config.MaxMessageBytes, defaultMaxMessageBytes)}
-	p.latest = new(topicLimits)
+	p.latest, p.byBatch = new(topicLimits), byBatch
 	p.ctx, p.cancel = context.WithCancelCause(task.Context())
 	p.slabs.New = func() any { return newSlab(p) }
 	// The client outlives the attempt's context, to abort the open transaction.
@@ -67,8 +71,8 @@ func newProducer(task *stream.RuntimeContext, config *SinkConfig) (_ *producer, 
 	if err == nil && config.ExactlyOnce {
 		p.transactions, err = openTransactions(p)
 	} else {
-		p.client = p.shared
-		p.watching.Go(p.watchDelivery)
+		p.use(p.shared, identity{})
+		p.running.Go(p.watchDelivery)
 	}
 	if err != nil {
 		return nil, errors.Join(err, p.Close())
@@ -76,13 +80,29 @@ func newProducer(task *stream.RuntimeContext, config *SinkConfig) (_ *producer, 
 	return p, nil
 }
 
+// use directs the next records to a transaction, or to none.
+func (p *producer) use(client *kgo.Client, transaction identity) {
+	if p.client, p.written = client, (witness{}); p.byBatch {
+		p.sender = newSender(p, transaction)
+	}
+}
+
+func (p *producer) idle() bool {
+	if p.byBatch {
+		return p.sender.bufferedBytes() == 0
+	}
+	return p.client.BufferedProduceRecords() == 0
+}
+
+func (p *producer) bufferBytes() int { return max(maxBufferedBytes, 2*p.maxBytes) }
+
 // watchDelivery fails an at-least-once sink whose brokers do not answer. The client's own timeout counts from a
 // record's timestamp, so it would refuse old event times.
 func (p *producer) watchDelivery() {
 	timeout := cmp.Or(p.config.DeliveryTimeout, defaultDeliveryTimeout)
 	interval := min(timeout/10, 10*time.Second)
 	for stalled := time.Duration(0); retry.Sleep(p.ctx, interval) == nil; stalled += interval {
-		if p.progress.Swap(false) || p.shared.BufferedProduceRecords() == 0 {
+		if p.progress.Swap(false) || p.idle() {
 			stalled = 0
 		} else if stalled >= timeout {
 			p.fail(fmt.Errorf("no record was acknowledged for %v: check the brokers and min.insync.replicas, "+
@@ -93,7 +113,7 @@ func (p *producer) watchDelivery() {
 
 func (p *producer) connect(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
 	defaults := []kgo.Opt{
-		kgo.MaxBufferedBytes(max(maxBufferedBytes, 2*p.maxBytes)), kgo.MaxBufferedRecords(maxBufferedRecords),
+		kgo.MaxBufferedBytes(p.bufferBytes()), kgo.MaxBufferedRecords(maxBufferedRecords),
 		kgo.ProducerBatchCompression(compressions[p.config.Compression]),
 		kgo.UnknownTopicRetries(20), // a broker that is starting may not know the topic yet
 	}
@@ -197,40 +217,61 @@ func (p *producer) send(r *kgo.Record, eventTime int64, encodeErr error) error {
 	if p.failed.Load() {
 		return context.Cause(p.ctx)
 	}
-	p.slab.used++
-	p.client.Produce(p.ctx, r, p.slab.promise)
+	if !p.byBatch {
+		p.slab.used++
+		p.client.Produce(p.ctx, r, p.slab.promise)
+		return nil
+	}
+	p.slab.arena = p.slab.arena[:0] // the sender copies the record, so the next one takes its place
+	if err := p.sender.add(r); err != nil {
+		p.fail(err)
+		return context.Cause(p.ctx)
+	}
 	return nil
 }
 
 func (p *producer) acknowledged(r *kgo.Record, err error) {
+	if err != nil {
+		p.failWrite(r.Topic, err)
+		return
+	}
+	if !p.progress.Load() {
+		p.progress.Store(true)
+	}
+	if r.Offset >= 0 {
+		p.written = witness{Partition{r.Topic, r.Partition}, r.Offset}
+	}
+}
+
+// failWrite fails the attempt because records were not written.
+func (p *producer) failWrite(topic string, err error) {
 	switch {
-	case err == nil:
-		if !p.progress.Load() {
-			p.progress.Store(true)
-		}
-		if r.Offset >= 0 {
-			p.written = witness{Partition{r.Topic, r.Partition}, r.Offset}
-		}
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		p.fail(topicError(r.Topic, nil))
+		p.fail(topicError(topic, nil))
 	case isAny(err, kerr.MessageTooLarge, kerr.RecordListTooLarge):
-		p.fail(fmt.Errorf("write to topic %s: set MaxMessageBytes to at most its max.message.bytes: %w", r.Topic, err))
+		p.fail(fmt.Errorf("write to topic %s: set MaxMessageBytes to at most its max.message.bytes: %w", topic, err))
 	case errors.Is(err, kerr.InvalidTimestamp):
 		p.fail(fmt.Errorf("write to topic %s: a timestamp is outside its message.timestamp.before.max.ms or "+
-			"message.timestamp.after.max.ms: raise them, or set Message.Time: %w", r.Topic, err))
+			"message.timestamp.after.max.ms: raise them, or set Message.Time: %w", topic, err))
 	case isFenced(err) && p.config.ExactlyOnce:
-		p.fail(fmt.Errorf("write to topic %s: %s: %w", r.Topic, fencedCauses, err))
+		p.fail(fmt.Errorf("write to topic %s: %s: %w", topic, fencedCauses, err))
 	default:
-		p.fail(fmt.Errorf("write to topic %s: %w", r.Topic, err))
+		p.fail(fmt.Errorf("write to topic %s: %w", topic, err))
 	}
 }
 
 // drain waits until the brokers have acknowledged all records.
 func (p *producer) drain() error {
-	if p.client != nil {
-		if err := p.client.Flush(p.ctx); err != nil {
-			p.fail(err)
-		}
+	var err error
+	switch {
+	case p.client == nil:
+	case p.byBatch:
+		err = p.sender.flush()
+	default:
+		err = p.client.Flush(p.ctx)
+	}
+	if err != nil {
+		p.fail(err)
 	}
 	return context.Cause(p.ctx)
 }
@@ -275,7 +316,7 @@ func (p *producer) BorrowsRecords() bool { return true }
 // Close implements stream.Writer.
 func (p *producer) Close() error {
 	p.cancel(nil)
-	p.watching.Wait()
+	p.running.Wait()
 	if p.transactions != nil {
 		p.transactions.close()
 	}

@@ -77,7 +77,7 @@ func (p *partition) HasFollowed() bool {
 func (p *partition) Drained() bool {
 	p.consumer.mu.Lock()
 	defer p.consumer.mu.Unlock()
-	return p.stable && len(p.queue) == 0 && p.read == len(p.current.records)
+	return p.stable && len(p.queue) == 0 && p.cursor.batch == len(p.current.batches)
 }
 
 // holdsAt tells whether a record must wait for the refilled job.

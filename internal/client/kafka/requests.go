@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,6 +37,19 @@ func byTopic(partitions []Partition) map[string][]int32 {
 		topics[p.Topic] = append(topics[p.Topic], p.Number)
 	}
 	return topics
+}
+
+// groupByTopic returns the items of each topic. Topics and items keep their order.
+func groupByTopic[T any](items []T, topic func(T) string) (groups [][]T) {
+	places := map[string]int{}
+	for _, item := range items {
+		i, ok := places[topic(item)]
+		if !ok {
+			i, places[topic(item)], groups = len(groups), len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], item)
+	}
+	return groups
 }
 
 func protocolVersions() *kversion.Versions {
@@ -73,6 +87,9 @@ func requestTopics(
 	topics := map[string]*kmsg.MetadataResponseTopic{}
 	for i, t := range response.Topics {
 		if t.Topic != nil {
+			slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
+				return cmp.Compare(a.Partition, b.Partition)
+			})
 			topics[*t.Topic] = &response.Topics[i]
 		}
 	}
@@ -87,6 +104,16 @@ func topicError(name string, t *kmsg.MetadataResponseTopic) error {
 		return fmt.Errorf("topic %s: %w", name, err)
 	}
 	return nil
+}
+
+const noLeader = -1
+
+// leaderOf returns the leader of a partition and its epoch, from what describeTopics has returned for the topic.
+func leaderOf(t *kmsg.MetadataResponseTopic, number int32) (leader, epoch int32) {
+	if t == nil || t.ErrorCode != 0 || int(number) >= len(t.Partitions) || t.Partitions[number].Partition != number {
+		return noLeader, -1
+	}
+	return max(t.Partitions[number].Leader, noLeader), t.Partitions[number].LeaderEpoch
 }
 
 // Special timestamps of a ListOffsets request.
@@ -159,13 +186,8 @@ func fetchOnce(
 	if err = cmp.Or(err, topicError(p.Topic, topics[p.Topic])); err != nil {
 		return fetched, 0, err
 	}
-	leader := int32(-1)
-	for _, described := range topics[p.Topic].Partitions {
-		if described.Partition == p.Number {
-			leader = described.Leader
-		}
-	}
-	if leader < 0 {
+	leader, _ := leaderOf(topics[p.Topic], p.Number)
+	if leader == noLeader {
 		return fetched, 0, kerr.LeaderNotAvailable
 	}
 	wanted := kmsg.NewFetchRequestTopicPartition()

@@ -97,7 +97,7 @@ func (c *SinkConfig) checkClaim(ctx *stream.RuntimeContext) error {
 
 // Write returns a sink that writes each record as the value of a Kafka record without a key.
 func Write[T any](config SinkConfig, format formats.Format[T]) stream.Sink[T] {
-	return newSink(&config, config.faults(true), format == nil, func(ctx context.Context) encoder[T] {
+	return newSink(&config, config.faults(true), format == nil, false, func(ctx context.Context) encoder[T] {
 		values := &perTopic[formats.Encoder[T]]{create: format.NewEncoder}
 		return func(v *T, r *kgo.Record, arena *[]byte) (err error) {
 			r.Topic = config.Topic
@@ -111,8 +111,14 @@ func Write[T any](config SinkConfig, format formats.Format[T]) stream.Sink[T] {
 func WriteMessages[K, V any](
 	config SinkConfig, key formats.Format[K], value formats.Format[V],
 ) stream.Sink[Message[K, V]] {
-	noFormat := key == nil || value == nil
-	return newSink(&config, config.faults(false), noFormat, func(ctx context.Context) encoder[Message[K, V]] {
+	return writeMessages(config, key, value, false)
+}
+
+func writeMessages[K, V any](
+	config SinkConfig, key formats.Format[K], value formats.Format[V], ownOptions bool,
+) stream.Sink[Message[K, V]] {
+	faults, noFormat := config.faults(false), key == nil || value == nil
+	return newSink(&config, faults, noFormat, ownOptions, func(ctx context.Context) encoder[Message[K, V]] {
 		keys := &perTopic[formats.Encoder[K]]{create: key.NewEncoder, key: true}
 		values := &perTopic[formats.Encoder[V]]{create: value.NewEncoder}
 		topics := &topicChooser{fixed: config.Topic}
@@ -194,8 +200,9 @@ func encodeField[T any](
 // encoder fills r, whose bytes it appends to the arena.
 type encoder[T any] func(v *T, r *kgo.Record, arena *[]byte) error
 
+// newSink returns a sink. ownOptions says that the ClientOptions are not a user's, and are all known to a sender.
 func newSink[T any](
-	config *SinkConfig, faults []string, noFormat bool, newEncoder func(context.Context) encoder[T],
+	config *SinkConfig, faults []string, noFormat, ownOptions bool, newEncoder func(context.Context) encoder[T],
 ) stream.Sink[T] {
 	if noFormat {
 		faults = append(faults, "the format is nil")
@@ -205,7 +212,7 @@ func newSink[T any](
 		if err := config.checkClaim(ctx); err != nil {
 			return nil, config.Cluster.reword(err)
 		}
-		p, err := newProducer(ctx, config)
+		p, err := newProducer(ctx, config, ownOptions || len(config.Cluster.ClientOptions) == 0)
 		if err != nil {
 			return nil, refusal(config.Cluster.explain(err))
 		}

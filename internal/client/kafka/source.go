@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats"
 )
@@ -102,7 +100,7 @@ func (c *SourceConfig) subscription() func(topic string) bool {
 func Read[T any](config SourceConfig, format formats.Format[T]) stream.Source[T] {
 	return newSource(&config, format == nil, true, func(ctx context.Context) decoder[T] {
 		values := &perTopic[formats.Decoder[T]]{create: format.NewDecoder}
-		return func(r *kgo.Record, v *T) error {
+		return func(r *record, v *T) error {
 			decode, err := values.of(ctx, r.Topic)
 			if err != nil {
 				return err
@@ -119,7 +117,7 @@ func ReadMessages[K, V any](
 	return newSource(&config, key == nil || value == nil, false, func(ctx context.Context) decoder[Message[K, V]] {
 		keys := &perTopic[formats.Decoder[K]]{create: key.NewDecoder, key: true}
 		values := &perTopic[formats.Decoder[V]]{create: value.NewDecoder}
-		return func(r *kgo.Record, m *Message[K, V]) error {
+		return func(r *record, m *Message[K, V]) error {
 			m.describe(r)
 			if err := decodeField(ctx, keys, r.Topic, r.Key, &m.Key); err != nil {
 				return fmt.Errorf("key: %w", err)
@@ -130,13 +128,10 @@ func ReadMessages[K, V any](
 }
 
 // describe makes m the message of a record, without its key and value.
-func (m *Message[K, V]) describe(r *kgo.Record) {
+func (m *Message[K, V]) describe(r *record) {
 	*m = Message[K, V]{
-		NoKey: r.Key == nil, Tombstone: r.Value == nil, Headers: copyHeaders(r.Headers),
-		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
-	}
-	if eventTime(r) != stream.NoTimestamp {
-		m.Time = r.Timestamp.UTC()
+		NoKey: r.NoKey, Tombstone: r.Tombstone, Headers: copyHeaders(r.Headers),
+		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Time.UTC(),
 	}
 }
 
@@ -151,7 +146,7 @@ func decodeField[T any](ctx context.Context, of *perTopic[formats.Decoder[T]], t
 	return decode(data, v)
 }
 
-func copyHeaders(headers []kgo.RecordHeader) (copied []Header) {
+func copyHeaders(headers []Header) (copied []Header) {
 	copied = slices.Grow(copied, len(headers))
 	for _, h := range headers {
 		copied = append(copied, Header{strings.Clone(h.Key), bytes.Clone(h.Value)})
@@ -159,14 +154,14 @@ func copyHeaders(headers []kgo.RecordHeader) (copied []Header) {
 	return copied
 }
 
-func eventTime(r *kgo.Record) int64 {
-	if millis := r.Timestamp.UnixMilli(); millis >= 0 {
-		return millis
+func eventTime(r *record) int64 {
+	if r.millis >= 0 {
+		return r.millis
 	}
 	return stream.NoTimestamp
 }
 
-type decoder[T any] func(*kgo.Record, *T) error
+type decoder[T any] func(*record, *T) error
 
 func newSource[T any](
 	config *SourceConfig, noFormat, skipTombstones bool, newDecoder func(context.Context) decoder[T],
@@ -219,7 +214,7 @@ func (r *reader[T]) Next(v *T) (int64, stream.Status, error) {
 	return eventTime(record), stream.Record, nil
 }
 
-func undecodable(r *kgo.Record, err error) error {
+func undecodable(r *record, err error) error {
 	err = fmt.Errorf("%v, offset %d: %w", Partition{r.Topic, r.Partition}, r.Offset, err)
 	if errors.Is(err, formats.ErrUnavailable) {
 		return err

@@ -103,10 +103,10 @@ func (w *tombstoneWatch) noteEnd(now time.Time, fetched, end int64) {
 
 // mayMiss takes the chunk that follows the offset fetched, and reports whether it may lack such a tombstone.
 func (w *tombstoneWatch) mayMiss(now time.Time, fetched int64, c chunk) bool {
-	if w.begun && c.after.Offset-fetched > int64(len(c.records)) && now.Sub(w.safe) > w.retention {
+	if w.begun && c.after.Offset-fetched > int64(c.records) && now.Sub(w.safe) > w.retention {
 		return true
 	}
-	w.begun = w.begun || len(c.records) > 0
+	w.begun = w.begun || c.records > 0
 	return false
 }
 

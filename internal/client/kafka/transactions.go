@@ -136,7 +136,7 @@ func (x *transactions) begin() error {
 		p.fail(fmt.Errorf("transaction %s is not committed after %v and would expire: "+
 			"make sure that checkpoints complete more often, or raise TransactionTimeout", t.ID, limit))
 	})
-	p.client, p.written = t.client, witness{}
+	p.use(t.client, t.identity)
 	x.setUpSpare()
 	return nil
 }

@@ -1,0 +1,275 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/flink-go/flink-go/internal/sys/retry"
+)
+
+const (
+	// Bounds of a fetch from one broker. A subtask holds up to three: two queued and one being read.
+	maxFetchBytes     = 2 << 20
+	maxPartitionBytes = 256 << 10
+	fullQueue         = 2
+
+	// briefWait bounds a fetch that leaves out a paused partition, which may be resumed at any moment.
+	briefWait = 50 * time.Millisecond
+	// followerTerm is how long a follower is read before the leader is asked for the best replica again.
+	followerTerm = 5 * time.Minute
+)
+
+// fetcher fetches the partitions that are routed to one broker, one request at a time. It sends the requests itself,
+// because the consumer of franz-go makes an object of each record.
+type fetcher struct {
+	*consumer
+	broker    int32
+	rounds    int64
+	interrupt func() // ends a request that lacks a new partition; guarded by consumer.mu
+}
+
+// wanted is a partition as it was when a request was made.
+type wanted struct {
+	*partition
+	via  *route
+	from position
+}
+
+// current tells whether the response still applies. The lock is held.
+func (w wanted) current() bool { return w.route == w.via }
+
+func (f *fetcher) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		request, interrupt := context.WithCancel(ctx)
+		all, complete := f.awaitRoom(request, interrupt)
+		unverified := slices.DeleteFunc(slices.Clone(all), func(w wanted) bool { return w.via.verified })
+		var err error
+		if len(unverified) > 0 {
+			all, err = unverified, f.verify(request, unverified)
+		} else if len(all) > 0 {
+			err = f.fetch(ctx, request, all, complete)
+		}
+		if err != nil && request.Err() == nil {
+			for _, w := range all {
+				f.settle(w, func() error { return f.refused(w, err) })
+			}
+		}
+		interrupt()
+	}
+}
+
+// awaitRoom waits until no queue is full, except those of paused partitions. It returns the partitions with room, and
+// whether there are no others. The one that has waited longest is first, because the broker fills its response in
+// order, and only the first batch may exceed the bounds.
+func (f *fetcher) awaitRoom(ctx context.Context, interrupt func()) (all []wanted, complete bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.interrupt = func() {}
+	for ; ctx.Err() == nil; f.room.Wait() {
+		all, complete = all[:0], true
+		backlogged := false
+		for _, p := range f.partitions {
+			switch {
+			case p.route == nil || p.route.broker != f.broker || p.fetched.Offset >= p.stop:
+			case len(p.queue) < fullQueue:
+				all = append(all, wanted{p, p.route, p.fetched})
+			default:
+				complete, backlogged = false, backlogged || !p.paused
+			}
+		}
+		if len(all) > 0 && !backlogged {
+			slices.SortFunc(all, func(a, b wanted) int { return cmp.Compare(a.servedIn, b.servedIn) })
+			f.interrupt = interrupt
+			return all, complete
+		}
+	}
+	return nil, false
+}
+
+// settle calls apply under the lock, unless the partition has left its route meanwhile.
+func (f *fetcher) settle(w wanted, apply func() error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !w.current() {
+		return
+	}
+	if err := apply(); err != nil {
+		w.unassign()
+		f.fail(err)
+	}
+}
+
+// refused handles the error of a request for a partition, and returns it if it is final. The lock is held.
+func (f *fetcher) refused(w wanted, err error) error {
+	switch {
+	case errors.Is(err, kerr.OffsetOutOfRange) && w.via.followerSince.IsZero():
+		w.unassign() // the monitor finds out what has happened
+	case errors.Is(err, kerr.CorruptMessage),
+		!isTransient(err) && !isAny(err, kerr.OffsetOutOfRange, kerr.FencedLeaderEpoch):
+		return fmt.Errorf("fetch %v at offset %d: %w", w.Partition, w.from.Offset, err)
+	default:
+		w.failures++
+		w.reroute()
+	}
+	return nil
+}
+
+var errUnanswered = errors.New("the response lacks the partition")
+
+// verify asks a leader where the epochs of the last fetched records end in its log.
+func (f *fetcher) verify(ctx context.Context, all []wanted) error {
+	request := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	request.ReplicaID = -1
+	for _, group := range groupByTopic(all, func(w wanted) string { return w.Topic }) {
+		t := kmsg.OffsetForLeaderEpochRequestTopic{Topic: group[0].Topic}
+		for _, w := range group {
+			t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{
+				Partition: w.Number, CurrentLeaderEpoch: w.via.epoch, LeaderEpoch: w.from.Epoch,
+			})
+		}
+		request.Topics = append(request.Topics, t)
+	}
+	response, err := request.RequestWith(ctx, f.client.Broker(int(f.broker)))
+	if err != nil && !f.lacks(ctx, kmsg.OffsetForLeaderEpoch) {
+		return err
+	}
+	answers := map[Partition]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
+	for _, t := range cmp.Or(response, new(kmsg.OffsetForLeaderEpochResponse)).Topics {
+		for _, p := range t.Partitions {
+			answers[Partition{t.Topic, p.Partition}] = p
+		}
+	}
+	for _, w := range all {
+		f.settle(w, func() error {
+			switch answer, ok := answers[w.Partition]; {
+			case err != nil: // the broker cannot tell
+			case !ok || answer.ErrorCode != 0:
+				return f.refused(w, cmp.Or(kerr.ErrorForCode(answer.ErrorCode), errUnanswered))
+			case answer.EndOffset >= 0 && answer.EndOffset < w.from.Offset:
+				if err := f.lose(w.partition, positionAt(answer.EndOffset, w.from.TopicID), 0, fmt.Errorf(
+					"%v was truncated from offset %d to %d, probably by an unclean leader election",
+					w.Partition, w.from.Offset, answer.EndOffset)); err != nil {
+					return err
+				}
+			}
+			verified := *w.via
+			verified.verified, w.route = true, &verified
+			return nil
+		})
+	}
+	return nil
+}
+
+// lacks reports whether the broker says that it does not know a request, as some services that speak the protocol do.
+func (f *fetcher) lacks(ctx context.Context, key kmsg.Key) bool {
+	request := kmsg.NewPtrApiVersionsRequest()
+	response, err := request.RequestWith(ctx, f.client.Broker(int(f.broker)))
+	return err == nil && response.ErrorCode == 0 && !slices.ContainsFunc(response.ApiKeys,
+		func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
+}
+
+// fetchByName is a request of a version that needs no topic IDs.
+type fetchByName struct{ *kmsg.FetchRequest }
+
+func (fetchByName) MaxVersion() int16 { return 12 }
+
+func (f *fetcher) newRequest(all []wanted, complete bool) kmsg.Request {
+	wait := f.client.OptValue(kgo.FetchMaxWait).(time.Duration)
+	if !complete {
+		wait = min(wait, briefWait)
+	}
+	request := kmsg.NewPtrFetchRequest()
+	request.MaxWaitMillis, request.IsolationLevel = int32(wait.Milliseconds()), int8(f.config.isolation())
+	request.MinBytes = f.client.OptValue(kgo.FetchMinBytes).(int32)
+	request.MaxBytes = f.client.OptValue(kgo.FetchMaxBytes).(int32)
+	request.Rack = f.client.OptValue(kgo.Rack).(string)
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.PartitionMaxBytes = f.client.OptValue(kgo.FetchMaxPartitionBytes).(int32)
+	for _, group := range groupByTopic(all, func(w wanted) string { return w.Topic }) {
+		t := kmsg.FetchRequestTopic{Topic: group[0].Topic, TopicID: group[0].via.topicID}
+		for _, w := range group {
+			if w.via.topicID == t.TopicID { // or one of the routes is of a replaced topic, and is about to be dropped
+				p.Partition, p.FetchOffset, p.CurrentLeaderEpoch = w.Number, w.from.Offset, w.via.epoch
+				t.Partitions = append(t.Partitions, p)
+			}
+		}
+		request.Topics = append(request.Topics, t)
+	}
+	if slices.ContainsFunc(all, func(w wanted) bool { return w.via.topicID == [16]byte{} }) {
+		return fetchByName{request}
+	}
+	return request
+}
+
+// fetch makes one request, which ends with the context request.
+func (f *fetcher) fetch(ctx, request context.Context, all []wanted, complete bool) error {
+	answer, err := f.client.Broker(int(f.broker)).Request(request, f.newRequest(all, complete))
+	if err != nil {
+		return err
+	}
+	response := answer.(*kmsg.FetchResponse)
+	if err := kerr.ErrorForCode(response.ErrorCode); err != nil {
+		return err
+	}
+	pending, names := map[Partition]wanted{}, map[[16]byte]string{}
+	for _, w := range all {
+		pending[w.Partition], names[w.via.topicID] = w, w.Topic
+	}
+	f.rounds++
+	var received, advanced bool
+	for _, t := range response.Topics {
+		for i := range t.Partitions {
+			raw := &t.Partitions[i]
+			name := Partition{cmp.Or(t.Topic, names[t.TopicID]), raw.Partition}
+			if w, ok := pending[name]; ok {
+				delete(pending, name)
+				advanced = f.receive(ctx, w, raw) || advanced
+				received = received || len(raw.RecordBatches) > 0
+			}
+		}
+	}
+	if received && !advanced { // the broker would return the same useless bytes at once
+		return retry.Sleep(request, briefWait)
+	}
+	return nil
+}
+
+// receive queues what a response has for a partition, and reports whether that was anything.
+func (f *fetcher) receive(ctx context.Context, w wanted, raw *kmsg.FetchResponseTopicPartition) (advanced bool) {
+	if err := kerr.ErrorForCode(raw.ErrorCode); err != nil {
+		f.settle(w, func() error { return f.refused(w, err) })
+		return false
+	}
+	if replica := raw.PreferredReadReplica; replica >= 0 && replica != f.broker {
+		follower := *w.via
+		follower.broker, follower.followerSince = replica, time.Now()
+		f.settle(w, func() error { f.setRoute(ctx, w.partition, follower); return nil })
+		return false
+	}
+	c, err := f.unpacker.unpack(f.broker, w.Partition, w.from, raw)
+	advanced = c.after.Offset > w.from.Offset
+	f.settle(w, func() error {
+		if w.failures = 0; advanced {
+			f.fetchLag.Store(time.Now().UnixMilli() - c.maxTime)
+			w.end.Store(max(w.end.Load(), raw.HighWatermark))
+			w.stable, w.servedIn = w.stable || c.after.Offset == raw.LastStableOffset, f.rounds
+			w.push(c)
+		}
+		if err != nil {
+			return fmt.Errorf("fetch %v at offset %d: %w", w.Partition, c.after.Offset, err)
+		}
+		if since := w.via.followerSince; !since.IsZero() && time.Since(since) > followerTerm {
+			w.reroute()
+		}
+		return nil
+	})
+	return advanced
+}
