@@ -98,6 +98,11 @@ const (
 // diskColumn is a state of a rowCache.
 type diskColumn interface {
 	mask() uint64
+	// begins reports whether the keys of the state begin with head.
+	begins(head []byte) bool
+	// fill gives the row of the current key a cell from what the disk has: a value, or the head of a list or map. It
+	// does not retain value.
+	fill(r *rowState, value []byte, at Place)
 	// writeBack writes what the disk does not know of a row that has a cell. keep says that it goes elsewhere, so that
 	// the disk does not know it afterwards either.
 	writeBack(row uint32, key []byte, keep bool)

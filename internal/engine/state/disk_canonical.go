@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/codec"
@@ -13,7 +14,7 @@ import (
 )
 
 // read calls out with blocks in canonical form of all that a store has of a part in these key groups.
-func (l *partLayout) read(kv Ranges, prefix []byte, groups core.KeyGroupRange, key *Type,
+func (l *partLayout) read(kv KeyValue, prefix []byte, groups core.KeyGroupRange, key *Type,
 	out func(group int, payload []byte) error) error {
 	scratch := key.layout.New(1) // per call, because savepoints are read on another goroutine
 	keyLen := func(src []byte) (int, error) { return key.decode(src, scratch) }
@@ -30,8 +31,10 @@ func (l *partLayout) read(kv Ranges, prefix []byte, groups core.KeyGroupRange, k
 			err = r.store()
 		case KindTimers:
 			err = r.timers(1 << i)
+		case KindList:
+			err = r.lists(1<<i, l.Meta.States[i].Value)
 		default:
-			err = r.cells(1<<i, &l.Meta.States[i])
+			err = r.cells(1<<i, l.Meta.States[i].Kind)
 		}
 		if err != nil {
 			return err
@@ -75,7 +78,7 @@ func scanGroups(kv Ranges, head []byte, groups core.KeyGroupRange, each func(key
 
 // canonicalReader reads one state.
 type canonicalReader struct {
-	kv     Ranges
+	kv     KeyValue
 	head   []byte
 	groups core.KeyGroupRange
 	keyLen func([]byte) (int, error)
@@ -101,58 +104,74 @@ func (r *canonicalReader) entries(each func(g int, key, suffix, value []byte) er
 	return errors.Join(err, failed)
 }
 
-// cells reads a Value, List or Map.
-func (r *canonicalReader) cells(mask uint64, s *State) error {
-	var chunk func(src []byte) (int, error) // of lists
+// row begins a row with one cell, which the caller appends before it puts the block.
+func (r *canonicalReader) row(g int, key []byte, mask uint64) []byte {
+	return binary.AppendUvarint(append(r.out.take(g), key...), mask)
+}
+
+var errNoTag = errors.New("a stored key of a list or map has no tag")
+
+// cells reads a Value or Map.
+func (r *canonicalReader) cells(mask uint64, kind Kind) error {
 	return r.entries(func(g int, key, suffix, value []byte) error {
-		row := func(count uint32, rest []byte) {
-			buf := r.out.take(g)
-			buf = binary.AppendUvarint(append(buf, key...), mask)
-			if s.Kind == KindValue {
-				buf = append(buf, value...)
-			} else {
-				buf = append(binary.LittleEndian.AppendUint32(buf, count), rest...)
-			}
-			r.out.put(g, buf)
+		switch {
+		case kind == KindValue:
+			r.out.put(g, append(r.row(g, key, mask), value...))
+		case len(suffix) == 0:
+			return errNoTag
+		case suffix[0] == tagEntry:
+			buf := binary.LittleEndian.AppendUint32(r.row(g, key, mask), 1)
+			r.out.put(g, append(append(buf, suffix[1:]...), value...))
 		}
-		if s.Kind == KindValue {
-			row(0, nil)
-			return nil
-		}
-		if len(suffix) == 0 {
-			return errors.New("a stored key of a list or map has no tag")
-		}
-		if suffix[0] != tagEntry {
-			return nil
-		}
-		if s.Kind == KindMap {
-			row(1, append(slices.Clone(suffix[1:]), value...))
-			return nil
-		}
-		n, at := binary.Uvarint(value)
-		if at <= 0 {
-			return fmt.Errorf("a chunk of %d bytes has no length", len(value))
-		}
-		for value = value[at:]; n > cellLen; n -= cellLen {
-			if chunk == nil {
-				var err error
-				if chunk, err = codec.Skipper(s.Value); err != nil {
-					return err
+		return nil
+	})
+}
+
+// lists reads a List. Its entries may come in any order, so the chunks are looked up from their head.
+func (r *canonicalReader) lists(mask uint64, element *codec.Schema) error {
+	skipper := sync.OnceValues(func() (func([]byte) (int, error), error) { return codec.Skipper(element) })
+	write := func(g int, key []byte, c chunk) error {
+		for c.n > 0 {
+			n, end := min(c.n, cellLen), len(c.bytes)
+			if n < c.n {
+				skip, err := skipper()
+				end = 0
+				for i, size := 0, 0; i < n && err == nil; i, end = i+1, end+size {
+					size, err = skip(c.bytes[end:])
 				}
-			}
-			end := 0
-			for range cellLen {
-				m, err := chunk(value[end:])
 				if err != nil {
 					return err
 				}
-				end += m
 			}
-			row(cellLen, value[:end])
-			value = value[end:]
+			r.out.put(g, append(binary.LittleEndian.AppendUint32(r.row(g, key, mask), uint32(n)), c.bytes[:end]...))
+			c = chunk{c.n - n, c.bytes[end:]}
 		}
-		row(uint32(n), value)
 		return nil
+	}
+	var chunkKey, stored []byte
+	return r.entries(func(g int, key, suffix, value []byte) error {
+		if len(suffix) == 0 {
+			return errNoTag
+		}
+		if suffix[0] != tagHead {
+			return nil
+		}
+		head, err := parseListHead(value)
+		for number := 0; number < head.chunks && err == nil && r.out.err == nil; number++ {
+			chunkKey = binary.BigEndian.AppendUint16(append(chunkKey[:0], r.head...), uint16(r.groups.From+g))
+			chunkKey = appendChunkSuffix(append(chunkKey, key...), number)
+			var ok bool
+			if stored, ok, err = r.kv.Get(chunkKey, stored[:0]); ok {
+				var c chunk
+				if c, err = parseChunk(stored); err == nil {
+					err = write(g, key, c)
+				}
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return write(g, key, head.tail)
 	})
 }
 
@@ -170,8 +189,7 @@ func (r *canonicalReader) timers(mask uint64) error {
 			return true
 		}
 		g := group - r.groups.From
-		buf := binary.AppendUvarint(append(r.out.take(g), timer[timeLen+2:]...), mask)
-		buf = binary.LittleEndian.AppendUint32(buf, 1)
+		buf := binary.LittleEndian.AppendUint32(r.row(g, timer[timeLen+2:], mask), 1)
 		r.out.put(g, binary.LittleEndian.AppendUint64(buf, uint64(timeOf(timer))))
 		return r.out.err == nil
 	})

@@ -15,7 +15,8 @@ type diskMeta struct {
 	Parts   []partLayout `json:"parts"`
 }
 
-const diskVersion = 1
+// diskVersion 2 has added elements to the heads of lists, and allows lists in hash tables.
+const diskVersion = 2
 
 // partLayout says where a part is in a store. Lists belong to Meta.States.
 type partLayout struct {
@@ -116,8 +117,9 @@ func (m *diskMeta) parse(text []byte) error {
 	if err := json.Unmarshal(text, m); err != nil {
 		return fmt.Errorf("description of state on disk: %w", err)
 	}
-	if m.Version != diskVersion {
-		return fmt.Errorf("state on disk has format version %d, this release reads %d: restore it with a newer release", m.Version, diskVersion)
+	if m.Version < 1 || m.Version > diskVersion {
+		return fmt.Errorf("state on disk has format version %d, this release reads 1 to %d: restore it with a newer release",
+			m.Version, diskVersion)
 	}
 	for i := range m.Parts {
 		l := &m.Parts[i]

@@ -1,48 +1,124 @@
 package state
 
 import (
+	"bytes"
 	"encoding/binary"
-	"fmt"
+	"errors"
 	"reflect"
 	"slices"
 
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
-// maxListTail is how many bytes of a list, about, are added in memory before they are written.
-const maxListTail = 32 << 10
+// Sizes of the tail of a list, in encoded bytes.
+const (
+	// maxTail is the size beyond which it leaves memory as a chunk. That still fits the smallest buffer of a hash log.
+	maxTail = 12 << 10
+	// maxInHead is the size up to which it is stored in the head, which is read whenever the list is used.
+	maxInHead = 4 << 10
+	// maxRewritten limits the bytes that are written to the head again because elements were appended to them.
+	maxRewritten = 512
+)
 
-// fewStored is up to how many elements on disk are kept in memory when they are read.
-const fewStored = 256
+// Tags after the key of a row.
+const (
+	tagHead = iota
+	tagEntry
+)
 
-// diskList is List on disk: under the key of the row and 0 the numbers of elements and chunks, under 1 and the number of
-// a chunk its elements. What was appended is written as a new chunk; earlier ones are not touched.
+// diskList is List on disk. Under the key of the row and tagHead is a listHead, and under tagEntry and a number each
+// chunk of earlier elements. A short list is just its head. All of these are read by key, so they need no order on
+// disk. Elements stay encoded in memory too, and appending does not touch the chunks.
 type diskList struct {
 	diskState
 	diskCodec
+	scratch []rawmem.Pointer // elements to decode into; nested loops each take one
 	sweeper sweeper
 }
 
-// listCell is a list in memory: the end of it that is not on disk, or all of it.
+// chunk is some encoded elements. It is stored as their number and their bytes. Decoded strings point into the bytes,
+// so those are never overwritten.
+type chunk struct {
+	n     int
+	bytes []byte
+}
+
+var errChunk = errors.New("a stored list is damaged")
+
+func parseChunk(value []byte) (chunk, error) {
+	n, at := binary.Uvarint(value)
+	if at <= 0 {
+		return chunk{}, errChunk
+	}
+	return chunk{int(n), value[at:]}, nil
+}
+
+func (c chunk) appendTo(dst []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(c.n)), c.bytes...)
+}
+
+// listHead is stored as two uvarints, followed by the tail unless that is empty. Version 1 of the format had no tail,
+// and its chunk numbers may have gaps.
+type listHead struct {
+	inChunks int // elements
+	chunks   int
+	tail     chunk // the elements after those
+}
+
+// parseListHead returns a head that points into value.
+func parseListHead(value []byte) (h listHead, err error) {
+	for _, field := range [...]*int{&h.inChunks, &h.chunks} {
+		n, at := binary.Uvarint(value)
+		if at <= 0 {
+			return listHead{}, errChunk
+		}
+		*field, value = int(n), value[at:]
+	}
+	if len(value) > 0 {
+		h.tail, err = parseChunk(value)
+	}
+	return h, err
+}
+
+func (h *listHead) appendTo(dst []byte) []byte {
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(h.inChunks)), uint64(h.chunks))
+	if h.tail.n == 0 {
+		return dst
+	}
+	return h.tail.appendTo(dst)
+}
+
+func (h *listHead) len() int { return h.inChunks + h.tail.n }
+
+// appendChunkSuffix turns the key of a state and a row into that of a chunk.
+func appendChunkSuffix(key []byte, number int) []byte {
+	return binary.BigEndian.AppendUint64(append(key, tagEntry), uint64(number))
+}
+
+// listCell is a list in memory.
 type listCell struct {
-	list   vector
+	listHead
+	read    *readChunks // nil if no chunk was read
+	at      Place       // of the head on disk, if that is known
+	written int32       // bytes of the tail that the head on disk has
+	dirty   bool        // the head on disk is not this one
+	onDisk  bool        // there is a head on disk
+}
+
+// readChunks caches the first chunks of a list.
+type readChunks struct {
+	chunks []chunk
 	weight int
-	stored int    // elements on disk
-	chunks uint64 // chunks on disk
-	long   bool   // what is on disk is too much for memory
-	all    bool   // list begins with the elements that are on disk
-	dirty  bool   // numbers on disk are not these
-	onDisk bool   // there are numbers on disk
 }
 
 var listCellLayout = rawmem.LayoutOf(reflect.TypeFor[listCell]())
 
-// Tags after the key of a row.
-const (
-	tagNumbers = iota
-	tagEntry
-	tagEnd
-)
+func (c *listCell) weight() int {
+	if c.read == nil {
+		return cap(c.tail.bytes)
+	}
+	return cap(c.tail.bytes) + c.read.weight
+}
 
 func newDiskList(cache *rowCache, name string, value *Type) (*diskList, error) {
 	state, err := newDiskState(cache, name, &listCellLayout)
@@ -62,290 +138,236 @@ func (d *diskList) load() *listCell {
 	if d.has(r) {
 		return d.cell(r.row)
 	}
-	value, ok := d.get(append(d.key(d.cache.currentKey()), tagNumbers), d.cache.value[:0])
-	d.cache.value = value
-	c := (*listCell)(d.place(r))
-	if ok {
-		c.read(value)
+	if !d.empty {
+		value, at, ok, err := d.cache.finder.Find(append(d.key(d.cache.currentKey()), tagHead), d.cache.value[:0])
+		d.fault(err)
+		if d.cache.value = value; ok {
+			d.fill(r, value, at)
+			return d.cell(r.row)
+		}
 	}
-	return c
+	return (*listCell)(d.place(r))
 }
 
-func (c *listCell) read(value []byte) {
-	stored, n := binary.Uvarint(value)
-	c.chunks, _ = binary.Uvarint(value[max(n, 0):])
-	c.stored, c.onDisk = int(stored), true
+func (d *diskList) fill(r *rowState, value []byte, at Place) {
+	c := d.parse(value, at)
+	c.tail.bytes = slices.Clone(c.tail.bytes)
+	*(*listCell)(d.place(r)) = c
+	d.cache.charge(c.weight())
 }
 
-// fresh is the number of elements at the end of list that are not on disk.
-func (c *listCell) fresh() int {
-	if c.all {
-		return c.list.len - c.stored
-	}
-	return c.list.len
+func (d *diskList) parse(value []byte, at Place) listCell {
+	head, err := parseListHead(value)
+	d.fault(err)
+	return listCell{listHead: head, at: at, written: int32(len(head.tail.bytes)), onDisk: true}
 }
 
-func (c *listCell) len() int { return c.stored + c.fresh() }
-
-// chunkKey is that of a chunk.
-func (d *diskList) chunkKey(row []byte, chunk uint64) []byte {
-	return binary.BigEndian.AppendUint64(append(d.key(row), tagEntry), chunk)
+// update replaces the cell of a row.
+func (d *diskList) update(row uint32, c listCell) {
+	d.cache.charge(c.weight() - d.weight(row))
+	*d.cell(row) = c
 }
 
-func (d *diskList) Append(v rawmem.Pointer) {
-	c := d.load()
-	room := c.list.cap
-	element := c.list.push(&d.layout)
-	d.store(element, v)
-	bytes, _ := d.detacher.Size(element)
-	bytes += (c.list.cap - room) * int(d.layout.Size())
-	c.weight += bytes
-	d.cache.charge(bytes)
-	if c.weight > maxListTail {
-		d.spill(c, d.cache.currentKey())
-	}
-}
-
-func (d *diskList) weigh(c *listCell) {
-	weight := c.list.cap * int(d.layout.Size())
-	for i := 0; d.detacher != nil && i < c.list.len; i++ {
-		bytes, _ := d.detacher.Size(d.layout.Index(c.list.first, i))
-		weight += bytes
-	}
-	d.cache.charge(weight - c.weight)
-	c.weight = weight
-}
-
-func (d *diskList) weight(row uint32) int { return d.cell(row).weight }
+func (d *diskList) weight(row uint32) int { return d.cell(row).weight() }
 
 // A list has no Ref.
 func (d *diskList) weighLent()        {}
 func (d *diskList) weighStale(uint32) {}
 
-// spill writes what is not on disk and keeps nothing of the list in memory.
-func (d *diskList) spill(c *listCell, row []byte) {
-	d.write(c, row)
-	c.list, c.all = vector{}, false
-	d.weigh(c)
+func (d *diskList) release(row uint32) { d.update(row, listCell{}) }
+
+func (d *diskList) Len() int { return d.load().len() }
+
+func (d *diskList) Append(v rawmem.Pointer) {
+	c := d.load()
+	weight := cap(c.tail.bytes)
+	d.cache.value = d.encode(d.cache.value[:0], v)
+	c.tail, c.dirty = chunk{c.tail.n + 1, append(c.tail.bytes, d.cache.value...)}, true
+	if len(c.tail.bytes) > maxTail {
+		d.spill(c, d.cache.currentKey())
+	}
+	d.cache.charge(cap(c.tail.bytes) - weight)
 }
 
-// write writes what is not on disk.
+// spill turns the tail into a chunk.
+func (d *diskList) spill(c *listCell, row []byte) {
+	d.cache.value = c.tail.appendTo(d.cache.value[:0])
+	d.set(appendChunkSuffix(d.key(row), c.chunks), d.cache.value)
+	c.listHead, c.written = listHead{inChunks: c.len(), chunks: c.chunks + 1}, 0
+}
+
+// write writes what the disk does not know.
 func (d *diskList) write(c *listCell, row []byte) {
-	if fresh := c.fresh(); fresh > 0 {
-		d.set(d.chunkKey(row, c.chunks), d.encodeChunk(c.list, fresh))
-		c.chunks++
-		c.stored += fresh
-		c.dirty = true
-		if !c.all {
-			c.list.len = 0
-			c.all = c.stored == 0
-		}
-	}
 	if !c.dirty {
 		return
 	}
 	c.dirty = false
-	key := append(d.key(row), tagNumbers)
-	if c.stored == 0 {
+	if c.len() == 0 {
 		if c.onDisk {
-			d.fault(d.cache.kv.Delete(key))
+			d.fault(d.cache.finder.Remove(append(d.key(row), tagHead), c.at))
 		}
-		c.onDisk = false
+		c.onDisk, c.at = false, 0
 		return
 	}
-	value := binary.AppendUvarint(binary.AppendUvarint(d.cache.value[:0], uint64(c.stored)), c.chunks)
-	d.cache.value = value
-	d.set(key, value)
-	c.onDisk = true
+	if len(c.tail.bytes) > maxInHead || c.written > maxRewritten {
+		d.spill(c, row)
+	}
+	d.cache.value, d.empty = c.appendTo(d.cache.value[:0]), false
+	at, err := d.cache.finder.Replace(append(d.key(row), tagHead), d.cache.value, c.at)
+	d.fault(err)
+	c.at, c.written, c.onDisk = at, int32(len(c.tail.bytes)), true
 }
 
 func (d *diskList) writeBack(row uint32, key []byte, keep bool) {
-	c := d.cell(row)
-	if keep {
-		defer func(own listCell, empty bool) { *c, d.empty = own, empty }(*c, d.empty)
+	if !d.cell(row).dirty {
+		return
 	}
-	d.write(c, key)
+	c, empty := *d.cell(row), d.empty
+	if d.write(&c, key); keep {
+		d.empty = empty
+	} else {
+		d.update(row, c)
+	}
 }
 
-func (d *diskList) release(row uint32) {
-	c := d.cell(row)
-	d.cache.charge(-c.weight)
-	*c = listCell{}
+// chunk returns a chunk of a list. It is empty if its number is a gap.
+func (d *diskList) chunk(c *listCell, row []byte, number int) chunk {
+	if c.read != nil && number < len(c.read.chunks) {
+		return c.read.chunks[number]
+	}
+	value, ok := d.get(appendChunkSuffix(d.key(row), number), nil)
+	if !ok {
+		return chunk{}
+	}
+	read, err := parseChunk(value)
+	d.fault(err)
+	return read
+}
+
+// remember caches a chunk, if it is the next one and there is room.
+func (d *diskList) remember(c *listCell, number int, read chunk) {
+	const perChunk = 64
+	if c.read == nil {
+		c.read = &readChunks{}
+	}
+	weight := cap(read.bytes) + perChunk
+	if number == len(c.read.chunks) && c.read.weight+weight <= d.cache.fetchLimit() {
+		c.read.chunks = append(c.read.chunks, read)
+		c.read.weight += weight
+		d.cache.charge(weight)
+	}
 }
 
 func (d *diskList) Each(yield func(v any) bool) {
-	c := d.load()
-	d.cache.pinned++ // the loop may use other keys
+	head := d.load().listHead
+	d.cache.pinned++ // the loop may use other keys, which may also move the cell
 	defer func() { d.cache.pinned-- }()
-	if !c.all && c.stored > 0 && c.stored <= fewStored {
-		d.fetch(c, d.cache.currentKey())
-	}
-	if !c.all && c.stored > 0 {
-		var chunk vector
-		if !d.scanEntries(d.cache.currentKey(), func(_, value []byte) bool {
-			chunk.len = 0
-			d.decodeChunk(&chunk, value)
-			return d.eachOf(chunk, yield)
-		}) {
-			return
-		}
-	}
-	d.eachOf(c.list, yield)
-}
-
-func (d *diskList) eachOf(list vector, yield func(v any) bool) (complete bool) {
-	for i := range list.len {
-		if !yield(d.layout.Box(d.layout.Index(list.first, i))) {
-			return false
-		}
-	}
-	return true
-}
-
-// encodeChunk encodes the last n elements of list. The result is valid until the cache handles another value.
-func (d *diskList) encodeChunk(list vector, n int) []byte {
-	value := binary.AppendUvarint(d.cache.value[:0], uint64(n))
-	for i := list.len - n; i < list.len; i++ {
-		value = d.encode(value, d.layout.Index(list.first, i))
-	}
-	d.cache.value = value
-	return value
-}
-
-// decodeChunk appends the elements of a chunk to list. They may point into value.
-func (d *diskList) decodeChunk(list *vector, value []byte) {
-	n, at := binary.Uvarint(value)
-	if at <= 0 {
-		d.fault(fmt.Errorf("a chunk of %d bytes has no length", len(value)))
-	}
-	for range n {
-		size, err := d.decode(value[at:], list.push(&d.layout))
-		d.fault(err)
-		at += size
-	}
-}
-
-// fetch reads the elements on disk into memory, unless they are too many bytes.
-func (d *diskList) fetch(c *listCell, row []byte) {
-	if !c.all && c.stored > 0 {
-		left := d.cache.fetchLimit() - c.stored*int(d.layout.Size())
-		if c.long = c.long || left < 0; c.long {
-			return
-		}
-		list := vector{first: d.layout.New(c.len()), cap: c.len()}
-		if c.long = !d.scanEntries(row, func(_, value []byte) bool {
-			if left -= len(value); left >= 0 {
-				d.decodeChunk(&list, value)
+	if head.chunks > 0 {
+		var room [64]byte
+		row, key := d.scope.cur.row, append(room[:0], d.cache.currentKey()...)
+		for number := range head.chunks {
+			read := d.chunk(d.cell(row), key, number)
+			d.remember(d.cell(row), number, read)
+			if !d.eachOf(read, yield) {
+				return
 			}
-			return left >= 0
-		}); c.long {
-			return
 		}
-		for i := range c.list.len {
-			d.layout.Copy(list.push(&d.layout), d.layout.Index(c.list.first, i))
-		}
-		c.list = list
-		d.weigh(c)
 	}
-	c.all = true
+	d.eachOf(head.tail, yield)
 }
 
-func (d *diskList) Len() int { return d.load().len() }
-
-func (d *diskList) Clear() { d.clear(d.load(), d.cache.currentKey()) }
-
-func (d *diskList) clear(c *listCell, row []byte) {
-	d.removeChunks(c, row)
-	c.list, c.stored, c.all = vector{}, 0, false
-	d.weigh(c)
+// eachOf decodes the elements of a chunk one by one, until yield returns false.
+func (d *diskList) eachOf(c chunk, yield func(v any) bool) (complete bool) {
+	if c.n == 0 {
+		return true
+	}
+	if len(d.scratch) == 0 {
+		d.scratch = append(d.scratch, d.layout.New(1))
+	}
+	element := d.scratch[len(d.scratch)-1]
+	d.scratch = d.scratch[:len(d.scratch)-1]
+	for complete = true; c.n > 0 && complete; c.n-- {
+		size, err := d.decode(c.bytes, element)
+		d.fault(err)
+		c.bytes, complete = c.bytes[size:], yield(d.layout.Box(element))
+	}
+	d.layout.Clear(element, 1)
+	d.scratch = append(d.scratch, element)
+	return complete
 }
 
-func (d *diskList) removeChunks(c *listCell, row []byte) {
-	const few = 8
-	if c.chunks <= few {
-		for i := range c.chunks {
-			d.fault(d.cache.kv.Delete(d.chunkKey(row, i)))
-		}
-	} else {
-		from := d.entryPrefix(row)
-		d.fault(d.cache.kv.DeleteRange(from, after(from)))
+func (d *diskList) Clear() {
+	c := d.load()
+	d.removeChunks(d.cache.currentKey(), 0, c.chunks)
+	d.update(d.scope.cur.row, listCell{at: c.at, dirty: c.onDisk, onDisk: c.onDisk})
+}
+
+func (d *diskList) removeChunks(row []byte, from, to int) {
+	for number := from; number < to; number++ {
+		d.fault(d.cache.kv.Delete(appendChunkSuffix(d.key(row), number)))
 	}
-	c.chunks, c.stored, c.dirty, c.long = 0, 0, true, false
 }
 
 func (d *diskList) Filter(drop func(v any) bool) {
-	d.filter(d.load(), d.cache.currentKey(), true, drop)
+	c := *d.load()
+	row := d.scope.cur.row
+	d.update(row, d.filter(c, d.cache.currentKey(), drop))
 }
 
-// filter removes elements. changes says that drop may change what it keeps.
-func (d *diskList) filter(c *listCell, row []byte, changes bool, drop func(v any) bool) {
-	row = slices.Clone(row) // drop may do anything
-	d.fetch(c, row)
-	if !c.all {
-		d.filterStored(c, row, changes, drop)
+// filter returns what remains of a list. It merges short chunks, and writes only the chunks that change.
+func (d *diskList) filter(was listCell, row []byte, drop func(v any) bool) listCell {
+	if was.chunks > 0 {
+		row = slices.Clone(row) // drop may do anything
 	}
-	if gone := c.list.filter(&d.layout, drop); c.all && (gone > 0 || changes && c.stored > 0) {
-		d.removeChunks(c, row)
+	c, same := listCell{at: was.at, dirty: true, onDisk: was.onDisk}, true
+	for number := range was.chunks {
+		read := d.chunk(&was, row, number)
+		c.tail = d.appendKept(c.tail, read, drop)
+		switch {
+		case len(c.tail.bytes) <= maxInHead:
+			same = false
+		case c.chunks == number && c.tail.equal(read):
+			c.listHead = listHead{inChunks: c.len(), chunks: c.chunks + 1, tail: chunk{bytes: c.tail.bytes[:0]}}
+		default:
+			d.spill(&c, row)
+			same = false
+		}
 	}
-	d.weigh(c)
-	if c.weight > maxListTail {
-		d.spill(c, row)
+	if c.tail = d.appendKept(c.tail, was.tail, drop); same && c.tail.equal(was.tail) {
+		return was
 	}
+	d.removeChunks(row, c.chunks, was.chunks)
+	return c
 }
 
-// filterStored is filter for the elements on disk, a chunk at a time.
-func (d *diskList) filterStored(c *listCell, row []byte, changes bool, drop func(v any) bool) {
-	prefix := d.entryPrefix(row)
-	d.scanEntries(row, func(chunk, value []byte) bool {
-		if gone := d.filterChunk(slices.Concat(prefix, chunk), value, changes, drop); gone > 0 {
-			c.stored -= gone
-			c.dirty, c.long = true, false
+func (c chunk) equal(other chunk) bool { return c.n == other.n && bytes.Equal(c.bytes, other.bytes) }
+
+// appendKept appends the elements of from that drop keeps, as it has left them.
+func (d *diskList) appendKept(to, from chunk, drop func(v any) bool) chunk {
+	if d.Mutable() {
+		from.bytes = d.retain(from.bytes)
+	}
+	to.bytes = slices.Grow(to.bytes, len(from.bytes))
+	d.eachOf(from, func(v any) bool {
+		if !drop(v) {
+			to = chunk{to.n + 1, d.encode(to.bytes, d.layout.Unbox(v))}
 		}
 		return true
 	})
-}
-
-// filterChunk removes elements of the chunk under a key, and returns how many.
-func (d *diskList) filterChunk(key, value []byte, changes bool, drop func(v any) bool) (gone int) {
-	var kept vector
-	d.decodeChunk(&kept, value)
-	switch gone = kept.filter(&d.layout, drop); {
-	case kept.len == 0:
-		d.fault(d.cache.kv.Delete(key))
-	case gone > 0 || changes:
-		d.set(key, d.encodeChunk(kept, kept.len))
-	}
-	return gone
+	return to
 }
 
 func (d *diskList) Sweep(n int, drop func(v any) bool) (done bool) {
 	return d.sweeper.sweep(d.cache, d.head, d.bit, n, func(r *rowState) {
 		d.cache.row = d.cache.keys.appendRow(d.cache.row[:0], r.row)
-		d.filter(d.cell(r.row), d.cache.row, false, drop)
+		d.update(r.row, d.filter(*d.cell(r.row), d.cache.row, drop))
 	}, func(key, value []byte) {
-		n, r, err := d.cache.keys.find(key[len(d.head):])
+		key = key[len(d.head):]
+		n, r, err := d.cache.keys.find(key)
 		d.fault(err)
-		row := key[len(d.head) : len(d.head)+n]
-		if key[len(d.head)+n] != tagEntry || d.has(r) {
-			return
+		if key[n] == tagHead && !d.has(r) {
+			c := d.filter(d.parse(d.retain(value), 0), key[:n], drop)
+			d.write(&c, key[:n])
 		}
-		d.sweepChunk(row, key, value, drop)
 	}, d.fault)
-}
-
-// sweepChunk removes elements of a chunk of a list that is not in memory.
-func (d *diskList) sweepChunk(row, key, value []byte, drop func(v any) bool) {
-	gone := d.filterChunk(key, d.retain(value), false, drop)
-	if gone == 0 {
-		return
-	}
-	numbers, ok := d.get(append(d.key(row), tagNumbers), nil)
-	if !ok {
-		return
-	}
-	var c listCell
-	c.read(numbers)
-	c.stored -= gone
-	c.dirty = true
-	d.write(&c, row)
 }

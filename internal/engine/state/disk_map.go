@@ -10,6 +10,9 @@ import (
 // maxMapEntries is how many entries of one key's map are kept in memory.
 const maxMapEntries = 4096
 
+// fewStored is up to how many entries on disk are kept in memory when all are read.
+const fewStored = 256
+
 // diskMap is Map on disk: under the key of the row and 0 the number of entries, under 1 and the encoded key of an entry
 // its value. In memory are the entries that were used since the row was read.
 type diskMap struct {
@@ -87,15 +90,19 @@ func (d *diskMap) load() *mapCell {
 	if d.has(r) {
 		return d.cell(r.row)
 	}
-	value, ok := d.get(append(d.key(d.cache.currentKey()), tagNumbers), d.cache.value[:0])
+	value, ok := d.get(append(d.key(d.cache.currentKey()), tagHead), d.cache.value[:0])
 	d.cache.value = value
-	c := (*mapCell)(d.place(r))
-	c.all = !ok
 	if ok {
-		n, _ := binary.Uvarint(value)
-		c.n, c.onDisk = int(n), true
+		d.fill(r, value, 0)
+	} else {
+		(*mapCell)(d.place(r)).all = true
 	}
-	return c
+	return d.cell(r.row)
+}
+
+func (d *diskMap) fill(r *rowState, value []byte, _ Place) {
+	n, _ := binary.Uvarint(value)
+	*(*mapCell)(d.place(r)) = mapCell{n: int(n), onDisk: true}
 }
 
 func (d *diskMap) weight(row uint32) int { return d.cell(row).weight }
@@ -294,7 +301,7 @@ func (d *diskMap) write(c *mapCell, row []byte, keep bool) {
 }
 
 func (d *diskMap) writeNumber(c *mapCell, row []byte) {
-	key := append(d.key(row), tagNumbers)
+	key := append(d.key(row), tagHead)
 	if c.n > 0 {
 		d.cache.value = binary.AppendUvarint(d.cache.value[:0], uint64(c.n))
 		d.set(key, d.cache.value)
@@ -417,7 +424,7 @@ func (d *diskMap) sweepEntry(key, value []byte, drop func(k, v any) bool) {
 		return
 	}
 	row := key[len(d.head):at]
-	number, ok := d.get(append(d.key(row), tagNumbers), nil)
+	number, ok := d.get(append(d.key(row), tagHead), nil)
 	if ok {
 		n, _ := binary.Uvarint(number)
 		d.writeNumber(&mapCell{n: int(n) - 1, onDisk: true}, row)

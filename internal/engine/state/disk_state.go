@@ -44,7 +44,7 @@ func diskHead(b *Backend) ([]byte, error) {
 	}
 	head := stateHead(b.prefix, number)
 	if h := hashedOf(b.disk); h != nil {
-		err = h.Table(head, state.Kind == KindValue || state.Kind == KindStore)
+		err = h.Table(head, state.Kind != KindMap && state.Kind != KindTimers)
 	}
 	return head, err
 }
@@ -54,6 +54,8 @@ func stateHead(prefix []byte, number int) []byte {
 }
 
 func (s *diskState) mask() uint64 { return s.bit }
+
+func (s *diskState) begins(head []byte) bool { return slices.Equal(s.head, head) }
 
 func (s *diskState) restored() { s.empty = false }
 
@@ -87,14 +89,14 @@ func (s *diskState) set(key, value []byte) {
 // scanBytes is about how much scanEntries reads at a time.
 const scanBytes = 64 << 10
 
-// entryPrefix returns, in new memory, what the keys of a row's list chunks or map entries begin with.
+// entryPrefix returns, in new memory, what the keys of a row's map entries begin with.
 func (s *diskState) entryPrefix(row []byte) []byte {
 	return slices.Concat(s.head, row, []byte{tagEntry})
 }
 
-// scanEntries calls each with the list chunks or map entries that a row has on disk, until it returns false. each owns
+// scanEntries calls each with the map entries that a row has on disk, until it returns false. each owns
 // its arguments. It is called between scans of the store, so that it does not escape to the heap: otherwise every loop
-// over a list or map would allocate, on either backend.
+// over a map would allocate, on either backend.
 func (s *diskState) scanEntries(row []byte, each func(suffix, value []byte) bool) (complete bool) {
 	from := s.entryPrefix(row)
 	prefixLen, to := len(from), after(from)

@@ -74,23 +74,20 @@ func (d *diskValue) load() *valueCell {
 	if d.has(r) {
 		return d.cell(r.row)
 	}
-	scratch := d.cache.value[:0]
-	if d.aliases {
-		scratch = nil
+	if !d.empty {
+		value, at, ok, err := d.cache.finder.Find(d.key(d.cache.currentKey()), d.cache.value[:0])
+		d.fault(err)
+		if d.cache.value = value; ok {
+			d.fill(r, value, at)
+			return d.cell(r.row)
+		}
 	}
-	if d.empty {
-		return (*valueCell)(d.place(r))
-	}
-	value, at, ok, err := d.cache.finder.Find(d.key(d.cache.currentKey()), scratch)
-	d.fault(err)
+	return (*valueCell)(d.place(r))
+}
+
+func (d *diskValue) fill(r *rowState, value []byte, at Place) {
 	c := (*valueCell)(d.place(r))
-	if !ok {
-		return c
-	}
-	if !d.aliases {
-		d.cache.value = value
-	}
-	_, err = d.decode(value, d.value(c))
+	_, err := d.decode(d.retain(value), d.value(c))
 	d.fault(err)
 	c.at = at
 	c.flags = isThere | isStored
@@ -98,7 +95,6 @@ func (d *diskValue) load() *valueCell {
 		d.cache.weigh(c, d.Type, d.value(c), len(value))
 		d.cache.loaded(len(value))
 	}
-	return c
 }
 
 // blind returns the cell of the current key for an operation that does not need to know the value.

@@ -2,7 +2,9 @@ package state
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"slices"
 )
 
 // eachBatch is how many keys Each takes from the disk at a time.
@@ -27,7 +29,9 @@ func (r *Rows) Each(name string, each func() bool) error {
 	r.NoKey()
 	defer r.NoKey()
 	if c := r.disk; c != nil {
-		r.eachOnDisk(c, number, each)
+		if err := c.each(name, each); err != nil {
+			panic(fmt.Errorf("state %q: %w", name, err))
+		}
 		return nil
 	}
 	for g := range r.table.groups {
@@ -45,67 +49,92 @@ func (r *Rows) Each(name string, each func() bool) error {
 	return nil
 }
 
-func (r *Rows) eachOnDisk(c *rowCache, number int, each func() bool) {
-	fault := func(err error) {
-		if err != nil {
-			panic(fmt.Errorf("state %q: %w", r.backend.states[number].Name, err))
-		}
+// each is Rows.Each on disk. The entry by which it finds a key also fills the key's cell, so it is not read again.
+func (c *rowCache) each(name string, each func() bool) error {
+	b := c.sc.backend
+	head := stateHead(b.prefix, b.onDisk.numbers[name])
+	i := slices.IndexFunc(c.columns, func(col diskColumn) bool { return col.begins(head) })
+	if i < 0 {
+		return errors.New("the keys of timers and stores cannot be visited on disk")
 	}
 	c.flush()
-	head := stateHead(r.backend.prefix, r.backend.onDisk.numbers[r.backend.states[number].Name])
-	next := r.eachKey
-	if r.backend.states[number].Kind == KindValue {
-		next = r.eachValue
+	v := keyVisitor{cache: c, column: c.columns[i], name: name, head: head, each: each}
+	split, isSplit := hashedOf(c.kv).(splitTables)
+	if !isSplit {
+		return v.inBatches(func(at []byte, collect func(key, value []byte) bool) ([]byte, error) {
+			return visit(c.kv, head, at, eachBatch, collect)
+		})
 	}
-	for at, more := []byte(nil), true; more; {
-		// Collected first, because each may write.
-		var batch [][]byte
-		batch, at, more = next(c, head, at, fault)
-		for _, key := range batch {
-			fault(c.keys.enter(key))
-			if !each() {
-				return
-			}
-		}
-	}
-}
-
-// eachValue returns the next keys of a state that has one entry per key, and where to go on.
-func (r *Rows) eachValue(c *rowCache, head, at []byte, fault func(error)) (batch [][]byte, next []byte, more bool) {
-	next, err := visit(c.kv, head, at, eachBatch, func(key, _ []byte) bool {
-		batch = append(batch, bytes.Clone(key[len(head):]))
-		return true
+	// The log comes last, because a value that outgrows it moves to the ordered part.
+	err := v.inBatches(func(at []byte, collect func(key, value []byte) bool) ([]byte, error) {
+		return VisitOrdered(split.Ordered(), head, at, eachBatch, collect)
 	})
-	fault(err)
-	return batch, next, next != nil
+	if err != nil || v.done {
+		return err
+	}
+	err = split.EachInLog(head, func(key, value []byte) bool {
+		if row := v.rowOf(key); row != nil {
+			v.enter(row, value)
+		}
+		return !v.done
+	})
+	return errors.Join(err, v.err)
 }
 
-// eachKey is eachValue for a state that may have several entries per key.
-func (r *Rows) eachKey(c *rowCache, head, at []byte, fault func(error)) (batch [][]byte, next []byte, more bool) {
-	from := head
-	if at != nil {
-		from = at
+// keyVisitor enters the keys of one state on disk.
+type keyVisitor struct {
+	cache  *rowCache
+	column diskColumn
+	name   string
+	head   []byte
+	each   func() bool
+	done   bool
+	err    error
+}
+
+// rowOf returns the part of a stored key that names its row. It is nil for chunks of lists and entries of maps.
+func (v *keyVisitor) rowOf(key []byte) []byte {
+	key = key[len(v.head):]
+	n, err := v.cache.keys.parse(key)
+	if err != nil {
+		v.done, v.err = true, err
 	}
-	var bad error
-	fault(c.kv.Scan(from, after(head), func(key, _ []byte) bool {
-		src := key[len(head):]
-		n, _, err := c.keys.find(src)
-		if err != nil {
-			bad = err
-			return false
-		}
-		if len(batch) == 0 || !bytes.Equal(batch[len(batch)-1], src[:n]) { // a list or map has several entries
-			if len(batch) == eachBatch {
-				more = true
-				return false
-			}
-			batch = append(batch, bytes.Clone(src[:n]))
-		}
-		return true
-	}))
-	fault(bad)
-	if more {
-		next = after(append(bytes.Clone(head), batch[len(batch)-1]...))
+	if err != nil || n < len(key) && key[n] != tagHead {
+		return nil
 	}
-	return batch, next, more
+	return key[:n]
+}
+
+// enter calls each for a row. value is nil if it was not kept.
+func (v *keyVisitor) enter(row, value []byte) {
+	if v.err = v.cache.keys.enter(row); v.err == nil && value != nil {
+		if r := v.cache.take(v.name); r.present&v.column.mask() == 0 {
+			v.column.fill(r, value, 0)
+		}
+	}
+	v.done = v.err != nil || !v.each()
+}
+
+// inBatches enters the keys that next shows. It collects them first, because each may write.
+func (v *keyVisitor) inBatches(next func(at []byte, collect func(key, value []byte) bool) ([]byte, error)) (err error) {
+	var batch [][2][]byte
+	collect := func(key, value []byte) bool {
+		if len(value) >= largeValue {
+			value = nil
+		}
+		if row := v.rowOf(key); row != nil {
+			batch = append(batch, [2][]byte{bytes.Clone(row), bytes.Clone(value)})
+		}
+		return !v.done
+	}
+	for at, more := []byte(nil), true; more && !v.done; more = at != nil {
+		batch = batch[:0]
+		if at, err = next(at, collect); err != nil {
+			return err
+		}
+		for i := 0; i < len(batch) && !v.done; i++ {
+			v.enter(batch[i][0], batch[i][1])
+		}
+	}
+	return v.err
 }

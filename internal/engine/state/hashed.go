@@ -17,6 +17,15 @@ type Hashed interface {
 	Visit(head, at []byte, n int, each func(key, value []byte) bool) (next []byte, err error)
 }
 
+// splitTables is a Hashed whose tables have one part in a log and the rest in key order.
+type splitTables interface {
+	// Ordered returns the entries that are not in the log.
+	Ordered() Ranges
+	// EachInLog calls each once with every entry that the log has of a table, until it returns false. each may set and
+	// delete the entries that it has seen, and may or may not see those that it adds.
+	EachInLog(head []byte, each func(key, value []byte) bool) error
+}
+
 // finder is a KeyValue that remembers where it has found a key.
 type finder interface {
 	// Find is Get, and tells where the key is.

@@ -36,6 +36,8 @@ type Config struct {
 	Buffer int
 	// Index limits the index's memory in bytes; 0 means no limit. A restored log may start above the limit.
 	Index int64
+	// Borrow, if not nil, is called when the index has reached its limit. It returns by how much the limit is raised.
+	Borrow func() (bytes int64)
 	// Grown, if not nil, is called with each change of the index's size in bytes, which may be negative.
 	Grown func(bytes int)
 }
@@ -91,7 +93,7 @@ type segment struct {
 func Open(cfg Config) *Log {
 	cfg.Segment = min(max(cmp.Or(cfg.Segment, 32<<20), minSegment), maxLength)
 	cfg.Buffer = min(max(cmp.Or(cfg.Buffer, 256<<10), 4<<10), maxValue)
-	l := &Log{cfg: cfg, next: 1, index: memory{limit: cfg.Index, grown: cfg.Grown}}
+	l := &Log{cfg: cfg, next: 1, index: memory{limit: cfg.Index, grown: cfg.Grown, borrow: cfg.Borrow}}
 	l.oldest.log = l
 	return l
 }
@@ -100,14 +102,30 @@ func Open(cfg Config) *Log {
 type memory struct {
 	bytes, limit int64
 	grown        func(bytes int)
+	borrow       func() int64
 }
 
 // take reserves bytes, and reports whether the limit allowed it.
 func (m *memory) take(bytes int) bool {
-	if bytes > 0 && m.limit > 0 && m.bytes+int64(bytes) > m.limit {
+	if bytes > 0 && !m.allows(m.bytes+int64(bytes)) {
 		return false
 	}
 	m.add(bytes)
+	return true
+}
+
+// allows reports whether an index of this size is within the limit, which it raises as far as it can and must.
+func (m *memory) allows(bytes int64) bool {
+	for m.limit > 0 && bytes > m.limit {
+		if m.borrow == nil {
+			return false
+		}
+		more := m.borrow()
+		if more == 0 {
+			return false
+		}
+		m.limit += more
+	}
 	return true
 }
 
@@ -120,6 +138,9 @@ func (m *memory) add(bytes int) {
 
 // IndexBytes is the memory that the index takes.
 func (l *Log) IndexBytes() int64 { return l.index.bytes }
+
+// IndexFits reports whether the index is within its limit, which it may not be after a restore.
+func (l *Log) IndexFits() bool { return l.index.allows(l.index.bytes) }
 
 func segmentPath(dir string, seq uint64) string { return filepath.Join(dir, Name(seq)) }
 

@@ -3,6 +3,7 @@ package hashlog
 import (
 	"bytes"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -335,6 +336,21 @@ func (t *Table) Visit(from Cursor, n int, each func(group int, key, value []byte
 	return from, true, nil
 }
 
+// bytesPerRead is how much of the log can be scanned in the time that one record is read by itself.
+const bytesPerRead = 2 << 10
+
+// Each calls each once for every entry, until it returns false. each may modify the entries that it has seen. It goes
+// by the index until that has cost as much as a scan of the log, so a caller that stops early pays only for what it saw.
+func (t *Table) Each(each func(group int, key, value []byte) bool) error {
+	next, done, err := t.Visit(Cursor{}, int(t.log.total/bytesPerRead), each)
+	if done || err != nil {
+		return err
+	}
+	return t.Scan(next.Group, allGroups, func(group int, key, value []byte) bool {
+		return group == next.Group && tagOf(key) < next.Tag || each(group, key, value)
+	})
+}
+
 // scanRatio: a table with at least 1/scanRatio of the log's records is scanned sequentially, others by index.
 const scanRatio = 16
 
@@ -352,7 +368,7 @@ func (t *Table) Scan(from, to int, each func(group int, key, value []byte) bool)
 		}
 	}
 	if t.n < all/scanRatio {
-		_, _, err := t.Visit(Cursor{Group: from}, all, func(group int, key, value []byte) bool {
+		_, _, err := t.Visit(Cursor{Group: from}, math.MaxInt, func(group int, key, value []byte) bool {
 			return group < to && each(group, key, value)
 		})
 		return err

@@ -30,7 +30,8 @@ type Config struct {
 	// Dir is the parent of this worker's directory. It is created if needed.
 	Dir string
 	// Memory limits all stores together, in bytes, and is at least 8 MiB. Half is for Pebble's block cache and
-	// memtables, and half for the log indexes and the cache of decoded state; see Store.CacheBudget.
+	// memtables, and half for the log indexes and the cache of decoded state; see Store.CacheBudget. Indexes may
+	// also borrow from the block cache.
 	Memory int64
 	// MaxMemory is the most that Resize can raise Memory to; 0 means Memory.
 	MaxMemory int64
@@ -53,8 +54,10 @@ type Disk struct {
 	files *pebble.FileCache
 
 	mu      sync.Mutex
-	opened  int     // number of stores opened so far, for unique names
-	release *func() // ends the reservation of the cache beyond the current memory limit
+	opened  int    // number of stores opened so far, for unique names
+	memory  int64  // the current limit
+	lent    int64  // bytes of the cache that the indexes of logs use instead
+	release func() // ends the reservation of the part of the cache that must stay empty
 }
 
 // prefix starts the name of every worker directory.
@@ -104,11 +107,40 @@ func Open(cfg Config) (*Disk, error) {
 func (d *Disk) Resize(memory int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.memory = max(memory, minMemory)
+	d.reserve()
+}
+
+// reserve keeps part of the cache empty, because a cache cannot be resized. The caller holds mu.
+func (d *Disk) reserve() {
 	if d.release != nil {
-		(*d.release)()
+		d.release()
 	}
-	// A cache cannot be resized, but a reservation keeps part of it empty.
-	d.release = new(d.cache.Reserve(int(max(d.cfg.MaxMemory-max(memory, minMemory), 0) / 2)))
+	d.release = d.cache.Reserve(int(max(d.cfg.MaxMemory-d.memory, 0)/2 + d.lent))
+}
+
+// lend shrinks the cache by one step, and returns its size in bytes, or 0 if no more can be spared. An index saves far
+// more reads with that memory. Half of the cache is left for memtables, and an eighth for blocks.
+func (d *Disk) lend() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	step := d.cfg.Memory / 64
+	if d.lent+step > d.memory/2/8*3 {
+		return 0
+	}
+	d.lent += step
+	d.reserve()
+	return step
+}
+
+// takeBack gives the cache memory that was lent.
+func (d *Disk) takeBack(bytes int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if bytes > 0 {
+		d.lent -= bytes
+		d.reserve()
+	}
 }
 
 // lockName is the file that a live worker keeps locked. The kernel releases the lock however the worker exits.

@@ -30,7 +30,9 @@ type Store struct {
 	budget *keyed.CacheBudget
 	tables tables
 
-	indexLimit int64 // limit of the log's index in bytes; 0 means 7/8 of Disk.share
+	indexLimit int64 // limit of the log's index in bytes; 0 means 3/4 of Disk.share and what it can borrow
+	borrowed   int64 // bytes of the block cache
+	refused    bool  // the block cache had no more to lend
 
 	keys    [][]byte // scratch of DeleteRange
 	scratch []byte   // of Replace
@@ -239,6 +241,8 @@ func (s *Store) Close() error {
 	if s.tables.log != nil {
 		s.tables.log.Close()
 	}
+	s.disk.takeBack(s.borrowed)
+	s.borrowed = 0
 	errs = append(errs, s.restored.close(), os.RemoveAll(s.path))
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("remove state in %s: %w", s.path, err)

@@ -21,6 +21,8 @@ type tables struct {
 	byHead map[string]*table
 	heads  []int  // the distinct lengths of the tables' key prefixes
 	last   *table // the most recently used table
+
+	overflow keyFilter // the keys of tables that are in the database; nil until there is one
 }
 
 // table is a state in the log.
@@ -78,6 +80,15 @@ func (t *table) split(key []byte) (group int, rest []byte) {
 	return int(binary.BigEndian.Uint16(key[n:])), key[n+groupLen:]
 }
 
+// withWholeKeys adapts each to the log, whose keys lack the head and the key group.
+func (t *table) withWholeKeys(each func(key, value []byte) bool) func(group int, key, value []byte) bool {
+	buf := bytes.Clone(t.head)
+	return func(group int, key, value []byte) bool {
+		buf = append(binary.BigEndian.AppendUint16(buf[:len(t.head)], uint16(group)), key...)
+		return each(buf, value)
+	}
+}
+
 // logFiles adapts a vfs.FS to hashlog.FS.
 type logFiles struct{ fs vfs.FS }
 
@@ -97,8 +108,11 @@ func (s *Store) logConfig() hashlog.Config {
 	if !s.transient {
 		share := s.disk.share()
 		c.Buffer = int(min(max(share/64, 16<<10), 256<<10))
-		c.Index = cmp.Or(s.indexLimit, share/8*7)
+		c.Index = cmp.Or(s.indexLimit, share/4*3)
 		c.Grown = s.lend
+		if s.indexLimit == 0 {
+			c.Borrow = s.borrow
+		}
 	}
 	return c
 }
@@ -108,6 +122,35 @@ func (s *Store) lend(bytes int) {
 	if s.budget != nil {
 		s.budget.Lend(bytes)
 	}
+}
+
+// borrow takes memory for the log's index from the block cache, which the store keeps until it is closed. After a
+// refusal it asks no more, so that a full index does not take a lock for each new key.
+func (s *Store) borrow() int64 {
+	if s.refused {
+		return 0
+	}
+	bytes := s.disk.lend()
+	s.refused = bytes == 0
+	s.borrowed += bytes
+	s.lend(-int(bytes))
+	return bytes
+}
+
+// overflows notes that a key of a table is in the database.
+func (s *Store) overflows(t *table, key []byte) {
+	t.overflowed = true
+	if s.tables.overflow == nil && !s.transient {
+		bytes := s.disk.share() / 8
+		s.tables.overflow = newKeyFilter(bytes)
+		s.lend(int(bytes))
+	}
+	s.tables.overflow.add(key)
+}
+
+// mayOverflow reports whether a key of a table may be in the database.
+func (s *Store) mayOverflow(t *table, key []byte) bool {
+	return t.overflowed && s.tables.overflow.mayHave(key)
 }
 
 // Table implements keyed.Hashed. A state that is in the database already stays there.
@@ -161,7 +204,7 @@ func (s *Store) Find(key, dst []byte) (value []byte, at keyed.Place, ok bool, er
 	if t := s.tables.of(key); t != nil {
 		group, rest := t.split(key)
 		value, place, ok, err := t.Get(group, rest, dst)
-		if ok || err != nil || !t.overflowed {
+		if ok || err != nil || !s.mayOverflow(t, key) {
 			return value, keyed.Place(place), ok, err
 		}
 	}
@@ -180,7 +223,7 @@ func (s *Store) Replace(key, value []byte, at keyed.Place) (keyed.Place, error) 
 	}
 	group, rest := t.split(key)
 	place := hashlog.Place(at)
-	if t.overflowed && place == 0 {
+	if place == 0 && s.mayOverflow(t, key) {
 		var ok bool
 		var err error
 		if s.scratch, ok, err = s.get(key, s.scratch[:0]); err != nil {
@@ -201,7 +244,7 @@ func (s *Store) Replace(key, value []byte, at keyed.Place) (keyed.Place, error) 
 	} else if _, err := t.Delete(group, rest, place); err != nil {
 		return 0, s.logFailed(err)
 	}
-	t.overflowed = true
+	s.overflows(t, key)
 	return 0, s.set(key, value)
 }
 
@@ -219,7 +262,7 @@ func (s *Store) Remove(key []byte, at keyed.Place) error {
 	if err != nil {
 		return s.logFailed(err)
 	}
-	if ok || !t.overflowed {
+	if ok || !s.mayOverflow(t, key) {
 		return nil
 	}
 	return s.remove(key)
@@ -254,12 +297,9 @@ func (t *table) scan(from, to []byte, each func(key, value []byte) bool) error {
 	if first == end {
 		return nil
 	}
-	buf := bytes.Clone(t.head)
-	entry := func(group int, key, value []byte) bool {
-		buf = binary.BigEndian.AppendUint16(buf[:len(t.head)], uint16(group))
-		buf = append(buf, key...)
-		return !whole && (bytes.Compare(buf, from) < 0 || bytes.Compare(buf, to) >= 0) || each(buf, value)
-	}
+	entry := t.withWholeKeys(func(key, value []byte) bool {
+		return !whole && (bytes.Compare(key, from) < 0 || bytes.Compare(key, to) >= 0) || each(key, value)
+	})
 	if end-first > 1 {
 		return t.Scan(first, end, entry)
 	}
@@ -318,13 +358,11 @@ func (s *Store) Visit(head, at []byte, n int, each func(key, value []byte) bool)
 		if at != nil {
 			from.Group, from.Tag = int(binary.BigEndian.Uint16(at[1:])), binary.BigEndian.Uint32(at[1+groupLen:])
 		}
-		buf := bytes.Clone(head)
 		stopped := false
-		next, done, err := t.Visit(from, n, func(group int, key, value []byte) bool {
-			buf = append(binary.BigEndian.AppendUint16(buf[:len(head)], uint16(group)), key...)
-			stopped = !each(buf, value)
+		next, done, err := t.Visit(from, n, t.withWholeKeys(func(key, value []byte) bool {
+			stopped = !each(key, value)
 			return !stopped
-		})
+		}))
 		switch {
 		case err != nil || stopped || done && !t.overflowed:
 			return nil, err
@@ -343,6 +381,18 @@ func (s *Store) Visit(head, at []byte, n int, each func(key, value []byte) bool)
 		return nil, err
 	}
 	return append([]byte{inDatabase}, key...), err
+}
+
+// Ordered returns the entries that are not in the hash log.
+func (s *Store) Ordered() keyed.Ranges { return database{s} }
+
+// EachInLog calls each with the entries that the hash log has of a table; see hashlog.Table.Each.
+func (s *Store) EachInLog(head []byte, each func(key, value []byte) bool) error {
+	t := s.tables.byHead[string(head)]
+	if t == nil {
+		return nil
+	}
+	return t.Each(t.withWholeKeys(each))
 }
 
 // database is a Store without its tables.
@@ -386,14 +436,26 @@ func (s *Store) restoreLog(m *logMeta, from *hashlog.Snapshot) error {
 	}
 	for i, number := range m.Tables {
 		t := &table{Table: s.tables.log.Table(number), head: m.Heads[i]}
-		empty, err := s.empty(t.head)
-		if err != nil {
+		s.tables.add(t)
+		if err := s.findOverflow(t); err != nil {
 			return err
 		}
-		t.overflowed = !empty
-		s.tables.add(t)
 	}
 	return nil
+}
+
+// findOverflow notes the keys of a restored table that are in the database. It gives up when they are so many that the
+// filter would be useless.
+func (s *Store) findOverflow(t *table) error {
+	keys := 0
+	return s.scan(t.head, t.end, func(key, _ []byte) bool {
+		s.overflows(t, key)
+		if keys++; keys <= s.tables.overflow.capacity() {
+			return true
+		}
+		s.tables.overflow.addAll()
+		return false
+	})
 }
 
 // spillIndex moves key groups from the log to the database until the index fits its limit. This is needed after
@@ -402,21 +464,20 @@ func (s *Store) spillIndex() error {
 	if s.tables.log == nil {
 		return nil
 	}
-	limit := s.logConfig().Index
 	for _, t := range s.tables.all {
-		for first, end := t.Groups(); first < end && limit > 0 && s.tables.log.IndexBytes() > limit; first++ {
+		for first, end := t.Groups(); first < end && !s.tables.log.IndexFits(); first++ {
 			if t.IndexBytes(first) == 0 {
 				continue
 			}
 			head := binary.BigEndian.AppendUint16(bytes.Clone(t.head), uint16(first))
 			var failed error
 			if err := t.scan(head, after(head), func(key, value []byte) bool {
+				s.overflows(t, key)
 				failed = s.set(key, value)
 				return failed == nil
 			}); err != nil || failed != nil {
 				return cmp.Or(err, failed)
 			}
-			t.overflowed = true
 			if err := t.ClearGroup(first); err != nil {
 				return s.logFailed(err)
 			}
