@@ -94,6 +94,29 @@ def temporal(left: str, *, lag: str = Shape.lag, shuffled: bool = False) -> Shap
                  lag=lag, shuffled=shuffled)
 
 
+def band(left: str, right: str, condition: str, kind: str = "JOIN") -> Shape:
+    """Returns a join whose condition says that a.id is from b.id to b.id + 2."""
+    return Shape(f"SELECT a.id, b.v FROM {left} a {kind} {right} b ON {condition}",
+                 f"SELECT a.id, b.v FROM {left} a {kind} (SELECT *, id + unnest(range(3)) AS near FROM {right}) b "
+                 "ON a.id = b.near", rows=FEWER)
+
+
+def hop_top(order: str) -> Shape:
+    rows = "(SELECT * FROM HOP(TABLE t, DESCRIPTOR(ts), INTERVAL '1' MINUTE, INTERVAL '{x}' HOUR))"
+    best = f"t QUALIFY ROW_NUMBER() OVER (PARTITION BY k10, epoch_ms(ts) // 60000 ORDER BY {order}) <= 3"
+    each = f"(SELECT *, epoch_ms(ts) // 60000 + unnest(range(60 * {{x}})) AS w FROM (SELECT * FROM {best}))"
+    return Shape(top(rows, "id, rn", f"ROW_NUMBER() OVER (PARTITION BY window_start, window_end, k10 ORDER BY {order})", 3),
+                 top(each, "id, rn", f"ROW_NUMBER() OVER (PARTITION BY w, k10 ORDER BY {order})", 3),
+                 minutes=120, longer=True)
+
+
+def text(number: str) -> str:
+    return f"LPAD(CAST({number} AS STRING), 12, '0')"
+
+
+TEXTS = f"(SELECT *, {text('id')} AS s, {text('id + 2')} AS upto FROM t)"
+CHANGING_TEXTS = TEXTS.replace("FROM t", "FROM c")
+NUMBERS = "(SELECT *, CAST(id AS DECIMAL(30, 2)) AS wide, CAST(id AS DOUBLE) AS x, CAST(id + 1 AS DOUBLE) AS y FROM t)"
 SUMS = "(SELECT usr, SUM(v) AS s FROM t GROUP BY usr)"
 HALF_HOUR = "ORDER BY ts RANGE BETWEEN INTERVAL '30' MINUTE PRECEDING AND CURRENT ROW"
 HOUR = "INTERVAL '1' HOUR"
@@ -129,6 +152,17 @@ SHAPES = {
         "SELECT a.id, b.v FROM c a LEFT JOIN (SELECT * FROM c) b ON a.id > b.id AND a.id <= b.id + 3",
         "SELECT a.id, b.v FROM c a LEFT JOIN (SELECT *, id + unnest([1, 2, 3]) AS near FROM c) b ON a.id = b.near",
         rows=FEWER),
+    "join_or": Shape("SELECT a.id, b.v FROM t a JOIN t b ON a.id = b.usr OR a.usr = b.id", rows=FEWER,
+                     oracle="SELECT a.id, b.v FROM t a JOIN t b ON a.id = b.usr UNION ALL "
+                     "SELECT a.id, b.v FROM t a JOIN t b ON a.usr = b.id AND a.id <> b.usr"),
+    "join_or_retracted": Shape(
+        "SELECT a.id, b.v FROM c a LEFT JOIN c b ON a.id = b.id + 1 OR a.id = b.id + 2",
+        "SELECT a.id, b.v FROM c a LEFT JOIN (SELECT *, id + unnest([1, 2]) AS near FROM c) b ON a.id = b.near",
+        rows=FEWER),
+    "join_text_band": band(TEXTS, TEXTS, "a.s BETWEEN b.s AND b.upto"),
+    "join_text_band_retracted": band(CHANGING_TEXTS, CHANGING_TEXTS, "a.s BETWEEN b.s AND b.upto", "LEFT JOIN"),
+    "join_wide_band": band(NUMBERS, NUMBERS, "a.wide BETWEEN b.wide AND b.wide + 2"),
+    "join_float_distance": band(NUMBERS, NUMBERS, "ABS(a.x - b.y) < 1.5"),
     "semi_hot_key": Shape("SELECT id, v FROM t WHERE k10 IN (SELECT MOD(v, 7) FROM c)", rows=FEWER),
     "semi_inequality": Shape(
         "SELECT id, v FROM c a WHERE EXISTS (SELECT 1 FROM t b WHERE b.k2 = MOD(a.usr, 2) AND b.v > a.v)",
@@ -137,6 +171,18 @@ SHAPES = {
     "semi_other_value": Shape(
         "SELECT id, v FROM t a WHERE EXISTS (SELECT 1 FROM t b WHERE b.k10 = a.k10 AND b.usr <> a.usr)",
         "SELECT id, v FROM t QUALIFY MIN(usr) OVER (PARTITION BY k10) < MAX(usr) OVER (PARTITION BY k10)", rows=FEWER),
+    "semi_other_value_retracted": Shape(
+        "SELECT id, v FROM c a WHERE EXISTS (SELECT 1 FROM c b WHERE MOD(b.v, 2) = MOD(a.v, 2) AND b.id <> a.id)",
+        "SELECT id, v FROM c QUALIFY COUNT(*) OVER (PARTITION BY v % 2) > 1", rows=FEWER),
+    "in_inequality_retracted": Shape(
+        "SELECT id, v FROM c a WHERE MOD(v, 2) IN (SELECT MOD(v, 2) FROM c b WHERE b.v > a.v AND b.id <> a.id)",
+        "SELECT id, v FROM c QUALIFY v < MAX(v) OVER (PARTITION BY v % 2)", rows=FEWER),
+    "not_in_inequality_retracted": Shape(
+        "SELECT id, v FROM c a WHERE usr NOT IN (SELECT usr + 1 FROM c b WHERE b.v > a.v)",
+        "SELECT a.id, a.v FROM c a ANTI JOIN c b ON a.usr = b.usr + 1 AND b.v > a.v", rows=FEWER),
+    "anti_two_inequalities": Shape(
+        "SELECT id, v FROM c a WHERE NOT EXISTS (SELECT 1 FROM c b WHERE b.v > a.v AND b.usr > a.usr)",
+        "SELECT id, v FROM c QUALIFY v >= MAX(v) OVER (ORDER BY usr DESC)", rows=FEWER),
     "anti_hot_key": Shape("SELECT id, v FROM c WHERE MOD(v, 20) NOT IN (SELECT k10 FROM t)", rows=FEWER),
     "anti_inequality": Shape(
         "SELECT id, v FROM t a WHERE NOT EXISTS (SELECT 1 FROM t b WHERE b.k10 = a.k10 AND b.v > a.v)",
@@ -162,6 +208,8 @@ SHAPES = {
     "window_top": Shape(
         top(TUMBLING, "id, rn", "ROW_NUMBER() OVER (PARTITION BY window_start, window_end ORDER BY v, id)", 1000),
         top("t", "id, rn", "ROW_NUMBER() OVER (ORDER BY v, id)", 1000)),
+    "hop_top": hop_top("v, id"),
+    "hop_latest": hop_top("id DESC"),
     "sort_by_time": Shape("SELECT id, v FROM (SELECT * FROM t ORDER BY ts LIMIT {n})", lag=NEVER, shuffled=True),
 
     "tumble_distinct": Shape(windows("TUMBLE", HOUR, "k2", "k2, COUNT(DISTINCT usr)"),
@@ -181,6 +229,11 @@ SHAPES = {
     "over_lag": Shape("SELECT ROW_NUMBER() OVER w, LAG(v, 1000) OVER w FROM t WINDOW w AS (ORDER BY ts)"),
     "over_by_id": Shape("SELECT id, SUM(v) OVER (ORDER BY id) FROM t"),
     "over_neighbors": Shape("SELECT id, LAG(id) OVER (ORDER BY v, id) FROM c", rows=FEWER),
+    "over_wide_rows": Shape("SELECT id, SUM(k1k) OVER (ORDER BY v, id ROWS 1000 PRECEDING) FROM t"),
+    "over_wide_range": Shape(
+        "SELECT id, COUNT(*) OVER (ORDER BY v RANGE BETWEEN 100 PRECEDING AND 100 FOLLOWING) FROM c"),
+    "over_one_partition": Shape(
+        "SELECT id, s FROM (SELECT *, SUM(v) OVER (PARTITION BY k10 ORDER BY v, id) AS s FROM t) WHERE k10 = 3"),
 
     "match_short_runs": Shape(match("(A+ B)", "A AS v > 5000, B AS v <= 5000"), runs("v <= 5000")),
     "match_long_runs": Shape(match("(A+ B)", f"A AS NOT {NEAR_THE_END}, B AS {NEAR_THE_END}"), runs(NEAR_THE_END)),

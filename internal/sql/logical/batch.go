@@ -26,18 +26,18 @@ type Costs struct {
 // maxSharedSize bounds the Size of a plan with fused subplans, each of which counts once for each reader.
 const maxSharedSize = 1 << 17
 
-func optimizeBatch(n *Node, costs Costs) (*Node, error) {
+func optimizeBatch(n *Node, costs Costs, filters *partitionFilters) (*Node, error) {
 	o := batchOptimizer{
 		distributor: distributor{&estimator{costs.Statistics, map[*Node]estimate{}}, costs},
 		rewrites:    costs.Statistics != nil && onlyInserts(n),
 		finished:    map[*Node]*Node{}, scans: map[scanKey]*Source{},
 	}
 	if !o.rewrites {
-		return o.finish(pushDown(rewrite(n, withoutDomainJoin), nil))
+		return o.finish(filters.pushDown(rewrite(n, withoutDomainJoin)))
 	}
 	all := Range(0, len(n.Columns))
 	simplified := func(n *Node) *Node {
-		n = pushDown(rewrite(rewrite(n, withoutDomainJoin), factorConditions), nil)
+		n = filters.pushDown(rewrite(rewrite(n, withoutDomainJoin), factorConditions))
 		return prune(rewrite(rewrite(n, dropEmptyBranches), dropRepeatedDistinct), all)
 	}
 	if !costs.Share {

@@ -32,10 +32,12 @@ func Optimize(
 	}
 	ordered, tied := ties.broken(n, version)
 	n, loose := ordered, tied && ordered == n
+	isEarlier := version >= sqlstate.FirstPlanner && version < sqlstate.TiesPlanner
+	filters := &partitionFilters{move: !isEarlier}
 	if batch {
-		plan, err := optimizeBatch(n, costs)
+		plan, err := optimizeBatch(n, costs, filters)
 		if err == nil {
-			plan.Versioned, plan.LooseTies = tied, loose
+			plan.Versioned, plan.LooseTies = tied || filters.found, loose
 		}
 		return plan, err
 	}
@@ -45,7 +47,7 @@ func Optimize(
 		released bool
 	}
 	attempts := []attempt{{n, false}, {n, true}}
-	direct, rewritten := withDirectSemiJoins(n)
+	direct, rewritten := withDirectSemiJoins(n, !isEarlier)
 	switch {
 	case version == sqlstate.FirstPlanner && suits != nil:
 		slices.Reverse(attempts)
@@ -53,7 +55,7 @@ func Optimize(
 		attempts = append([]attempt{{direct, false}, {direct, true}}, attempts...)
 	}
 	if _, hasClock := FrozenCondition(n); inTime && hasClock {
-		timed := prune(withTemporalFilters(pushDown(direct, nil)), Range(0, len(n.Columns)))
+		timed := prune(withTemporalFilters(filters.pushDown(direct)), Range(0, len(n.Columns)))
 		plan, err := deriver{differs: new(bool)}.derive(timed)
 		if err == nil && (suits == nil || suits(plan)) && (!plan.Volatile || canRetractExactly(plan)) {
 			plan.Versioned = true
@@ -65,9 +67,9 @@ func Optimize(
 	for i, a := range attempts {
 		differs := tied || rewritten || i > 0
 		d := deriver{released: a.released, differs: &differs}
-		plan, err := d.derive(prune(pushDown(a.plan, nil), Range(0, len(n.Columns))))
+		plan, err := d.derive(prune(filters.pushDown(a.plan), Range(0, len(n.Columns))))
 		if err == nil && (suits == nil || suits(plan)) {
-			plan.Versioned, plan.LooseTies = differs, loose
+			plan.Versioned, plan.LooseTies = differs || filters.found, loose
 			return plan, nil
 		}
 		if !a.released && first == nil && fault == nil {
@@ -197,8 +199,7 @@ func (d deriver) orderedByTime(in *Node, order []SortKey, what string) error {
 	case d.batch:
 		return nil
 	case len(order) == 0 || order[0].Descending:
-		return errors.New(what + " must be ordered by a time attribute, ascending, in streaming mode; " +
-			"for Top-N, filter on ROW_NUMBER, as in WHERE row_number <= 10")
+		return errors.New(what + " must be ordered by a time attribute, ascending, in streaming mode")
 	default:
 		return d.requireTime(in, order[0].Column, what)
 	}

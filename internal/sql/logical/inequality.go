@@ -108,11 +108,41 @@ func (n *Node) distanceBounds(c *expr.Expr) (all []Inequality) {
 
 // withDirectSemiJoins makes the correlated conditions of EXISTS and IN those of their joins, as batch mode does. The
 // first version of the planner keeps their domain, whose pairs take quadratic time if they come of an inequality.
-func withDirectSemiJoins(n *Node) (direct *Node, changed bool) {
+//
+// With throughDistinct, it also does so for a subquery that ends in DISTINCT, as that of NOT IN does. changed says that
+// some version would change the plan.
+func withDirectSemiJoins(n *Node, throughDistinct bool) (direct *Node, changed bool) {
 	direct = rewrite(n, func(n *Node) *Node {
-		without := withoutDomainJoin(n)
-		changed = changed || without != n
-		return without
+		if without := withoutDomainJoin(n); without != n {
+			changed = true
+			return without
+		}
+		repeating := withoutDistinct(n)
+		without := withoutDomainJoin(repeating)
+		if changed = changed || without != repeating; without != repeating && throughDistinct {
+			return without
+		}
+		return n
 	})
 	return direct, changed
+}
+
+// withoutDistinct removes a DISTINCT from the top of the subquery of EXISTS or IN, to which repeated rows mean nothing.
+func withoutDistinct(n *Node) *Node {
+	var without func(n *Node) *Node
+	without = func(n *Node) *Node {
+		switch op := n.Op.(type) {
+		case Project, Filter:
+			return n.with(op, without(n.Inputs[0]))
+		case Aggregate:
+			if len(op.Calls) == 0 && len(op.Keys) > 0 {
+				return n.with(Project{pick(n.Inputs[0].Refs(), op.Keys)}, without(n.Inputs[0]))
+			}
+		}
+		return n
+	}
+	if j, ok := n.Op.(Join); ok && !j.Kind.Pairs() {
+		return n.with(j, n.Inputs[0], without(n.Inputs[1]))
+	}
+	return n
 }

@@ -159,6 +159,7 @@ func (j Join) derive(n *Node, d deriver) (err error) {
 	case !j.Closing.AtEnd:
 		n.Updating = n.Updating || j.Kind.Pads(0) || j.Kind.Pads(1)
 	}
+	n.Correlates = j.Domain
 	j.Domain = false // it has served the rewrites, and must not tell equal joins apart
 	n.Op, n.UpsertKeys = j, j.upsertKeys(left, right)
 	return nil

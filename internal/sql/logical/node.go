@@ -28,6 +28,8 @@ type Node struct {
 	Versioned bool
 	// LooseTies says of a root that its version of the planner has left out the sort keys of Ties.
 	LooseTies bool
+	// Correlates says of a join that its left input is the domain of a subquery.
+	Correlates bool
 	// Unique are columns that identify a row, or nil. For a table without updates that is only the user's promise.
 	// Operators partition their state by it.
 	Unique []int

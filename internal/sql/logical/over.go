@@ -8,6 +8,8 @@ import (
 
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/expr"
+	"github.com/flink-go/flink-go/internal/sql/types"
+	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
 // Over appends the results of window functions. Without any, it sorts by time.
@@ -75,6 +77,36 @@ func Tile(row, size, tiles int64) int64 {
 		return large + (row-inLarge)/small + 1
 	}
 	return row/(small+1) + 1
+}
+
+// Reach is how far from a row, on each side, the rows are that its results depend on.
+type Reach struct {
+	Rows     int
+	Range    int64 // in units of the first sort key
+	HasRange bool
+}
+
+// Reach returns false if the results of a row can depend on any other row of its partition.
+func (op Over) Reach(in *Node) (r Reach, bounded bool) {
+	f := op.Frame
+	for _, c := range op.Calls {
+		rounds := c.Type.IsFloat() || slices.ContainsFunc(c.ArgTypes, types.Type.IsFloat)
+		switch {
+		case c.Name == "LAG":
+			r.Rows = max(r.Rows, int(c.N), int(-c.N))
+		case !aggregate.IsFunction(c.Name) || f.Start == math.MinInt64 || f.End == math.MaxInt64:
+			return r, false
+		case c.Name != "COUNT" && (c.Distinct || rounds):
+			return r, false // Rounding or order can depend on rows that have left the frame.
+		case f.Rows:
+			r.Rows = max(r.Rows, int(-f.Start), int(f.End))
+		case len(op.Order) == 0 || vector.ClassOf(in.Columns[op.Order[0].Column].Type) != vector.Ints:
+			return r, false
+		default:
+			r.Range, r.HasRange = max(-f.Start, f.End), true
+		}
+	}
+	return r, true
 }
 
 func (Over) kind() string { return "Over" }
@@ -190,6 +222,10 @@ func (op Over) derive(n *Node, d deriver) error {
 	in := n.Inputs[0]
 	op.AtEnd = d.batch
 	op.Revised = !d.batch && len(op.Order) > 0 && (in.Updating || in.Columns[op.Order[0].Column].Clocks == nil)
+	if !d.batch && !op.Revised && len(op.Order) > 0 && op.Order[0].Descending {
+		return errors.New("OVER cannot be ordered by a time attribute descending in streaming mode: order it " +
+			"ascending, or for Top-N filter on ROW_NUMBER, as in WHERE row_number <= 10")
+	}
 	n.Op = op
 	if op.Revised {
 		n.Updating = true
@@ -201,6 +237,10 @@ func (op Over) derive(n *Node, d deriver) error {
 // deriveOrdered derives an Over that sees its rows in their order.
 func (op Over) deriveOrdered(n *Node, d deriver) error {
 	in := n.Inputs[0]
+	if len(op.Order) == 0 && !d.batch {
+		return errors.New("OVER needs ORDER BY in streaming mode: add one, which may be by any column, or join the " +
+			"result of GROUP BY for a value of the whole partition")
+	}
 	if err := d.orderedByTime(in, op.Order, "OVER"); err != nil || d.batch {
 		return err
 	}

@@ -45,8 +45,7 @@ func (p *planner) sliceWindows(n *logical.Node, op logical.Aggregate) *Node {
 	}
 	in, slicing := n.Inputs[0], streaming.Slicing{Windows: w.Windows, Partial: combines(n, op)}
 	groups, packed := p.keyByKey(streaming.AggregateSlices(n, op, slicing)), streaming.PackSlices(n, op, slicing)
-	title := fmt.Sprintf("%s, from slices to %s size %s step %s", groups.Name, w.Window.Kind,
-		logical.Span(w.Window.Size), logical.Span(w.Window.Step))
+	title := fromSlices(groups.Name, w.Window)
 	var id *identity.Identity
 	routed := Exchange{Keys: w.Keys(op), Sender: streaming.RouteSlices(n, op, slicing, func() string { return id.UID })}
 	sliced := p.keyedAfter(groups, title, exchange(chain(p.node(w.input), in, packed), in, routed))
@@ -79,10 +78,7 @@ func slicesOf(n *logical.Node) *windowedInput {
 		if op.Kind != logical.Hop && op.Kind != logical.Cumulate || n.Inputs[0].Updating || unsliceable {
 			return nil
 		}
-		size, tumble := streaming.SliceSize(op), *function
-		op.Kind, op.Size, op.Step = logical.Tumble, size, size
-		tumble.Op = op
-		return &tumble
+		return slicesInPlaceOf(function, op)
 	})
 }
 

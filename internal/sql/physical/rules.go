@@ -153,6 +153,9 @@ func (p *planner) shortRank(n *logical.Node, op logical.Rank) *Node {
 }
 
 func (p *planner) rank(n *logical.Node, op logical.Rank) *Node {
+	if w := rankedWindows(n); w != nil {
+		return p.rankSlices(n, op, *w)
+	}
 	return p.keyed(p.keyByKey(streaming.Rank(n, op)))
 }
 

@@ -202,11 +202,18 @@ func outputs(b *binder.Binder, s exec.Settings, statement any) (all []physical.O
 	return all, r, nil
 }
 
+func (p *planner) warnOfGrowth(s exec.Settings, all []physical.Output) {
+	for i := 0; i < len(all) && !s.Batch; i++ {
+		physical.WarnOfGrowth(all[i].Plan, p.warnAt)
+	}
+}
+
 func (p *planner) job(b *binder.Binder, s exec.Settings, at syntax.Pos, statement any) error {
 	all, r, err := outputs(b, s, statement)
 	if err = cmp.Or(err, p.checkRestore(all)); err != nil {
 		return err
 	}
+	p.warnOfGrowth(s, all)
 	s.AdHoc, s.Script = r != nil, p.script(s.Script.Planner)
 	if s.Batch {
 		s.QueryStart = p.queryStart()
@@ -414,6 +421,7 @@ func (p *planner) explainJob(b *binder.Binder, settings exec.Settings, s syntax.
 	if err != nil {
 		return err
 	}
+	p.warnOfGrowth(settings, all)
 	settings.AdHoc = r != nil
 	text, err := exec.Explain(plan.New("", forPlan(p.settings)).Config(), settings, all)
 	if err != nil {

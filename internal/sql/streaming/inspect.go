@@ -258,6 +258,12 @@ var (
 			o.raw("runs", jsonArray(mapped(all.Runs, list)))
 			return o.bytes()
 		}),
+		rankedSlicesState: shapeOf(func(v *StateView, s *rankedSlices) json.RawMessage {
+			o := v.object()
+			o.raw("waiting", withTree(s.WaitingTree, v.rows(0, s.Waiting)))
+			o.raw("current", withTree(s.CurrentTree, v.rows(0, s.Current)))
+			return o.bytes()
+		}),
 		"session groups": shapeOf(func(v *StateView, s *sessionGroups) json.RawMessage {
 			return withTree(s.Tree, v.sessions(s.Open))
 		}),

@@ -14,8 +14,10 @@ import (
 
 // occurrences is what a join knows of the rows of one input that are equal.
 type occurrences struct {
-	Count    int64
-	Partners int64 // distinct rows of the other input; with a decisive index, any positive number stands for some
+	Count int64
+	// Partners is the number of distinct rows of the other input. With a decisive index or witnesses, any positive number
+	// stands for some.
+	Partners int64
 	// Expires is the watermark from which no partner can arrive. Where there is none, it is operator.MaxWatermark or,
 	// with a time to live, the processing time of the row.
 	Expires int64
@@ -30,9 +32,10 @@ type storedRow struct {
 // unless rows expire: then it is emitted when it expires, and the result has no updates.
 type join struct {
 	pairing
-	stored  [2]*backend.Map // occurrences by row
-	index   *joinIndex
-	expires bool
+	stored    [2]*backend.Map // occurrences by row
+	index     *joinIndex
+	witnesses *witnesses // nil unless the index is witnessed
+	expires   bool
 
 	probe   string // the argument of stored
 	found   []storedRow
@@ -52,6 +55,9 @@ func newJoin(k *keyed) *join {
 		j.stored[i], k.err = m, errors.Join(k.err, err)
 	}
 	j.index = newJoinIndex(&j.pairing, j)
+	if j.index.witnessed {
+		j.witnesses = newWitnesses(j)
+	}
 	j.collect = func(row, o any) bool {
 		j.found = append(j.found, storedRow{*row.(*string), *o.(*occurrences)})
 		return true
@@ -72,6 +78,9 @@ func (j *join) remove(input int, row string) {
 	j.probe = row
 	j.stored[input].Delete(&j.probe)
 	j.index.remove(input, row)
+	if j.witnesses != nil {
+		j.witnesses.forget(input, row)
+	}
 }
 
 func (j *join) count(input int) int { return j.stored[input].Len() }
@@ -83,7 +92,12 @@ func (j *join) each(input int, f func(row string)) {
 	})
 }
 
-func (j *join) dropDerived() { j.index.clearAll() }
+func (j *join) dropDerived() {
+	j.index.clearAll()
+	if w := j.witnesses; w != nil {
+		j.eachKey(w.dependents.name, w.clear)
+	}
+}
 
 // all returns the rows of an input with the current key. They are valid until the next call.
 func (j *join) all(input int) []storedRow {
@@ -127,6 +141,19 @@ func (j *join) partners(input int, row string) []storedRow {
 	return partners
 }
 
+// partnerCount returns the Partners of a stored row.
+func (j *join) partnerCount(input int, row string) int64 {
+	if j.witnesses == nil {
+		return int64(len(j.partners(input, row)))
+	}
+	if input == 0 { // Nothing depends on the partners of a right row.
+		if _, found := j.witnesses.find(row); found {
+			return 1
+		}
+	}
+	return 0
+}
+
 func (j *join) expiry() int64 {
 	switch {
 	case j.op.Closing.Final():
@@ -151,6 +178,7 @@ func (j *join) row(input int, r *keyedRow) {
 	if j.op.Closing.Window != nil && j.dropsLate(expires) {
 		return
 	}
+	witnessed := j.witnesses != nil && j.witnesses.cover()
 	own := j.ref(input, row)
 	own.Count += weight
 	count := own.Count
@@ -161,7 +189,9 @@ func (j *join) row(input int, r *keyedRow) {
 	}
 	isFirstOrLast := count == max(weight, 0)
 	partnerCount := own.Partners
-	if isFirstOrLast || j.op.Kind.Pairs() {
+	if isFirstOrLast && witnessed {
+		partnerCount = j.witnesses.change(input, row, weight < 0, partnerCount)
+	} else if isFirstOrLast || j.op.Kind.Pairs() {
 		partners := j.partners(input, row)
 		for _, p := range partners {
 			j.meet(input, row, op, p, isFirstOrLast)
@@ -206,7 +236,8 @@ func (j *join) meet(input int, row string, op vector.Op, p storedRow, isFirstOrL
 	for i := int64(0); i < p.Count && j.op.Kind.Pairs(); i++ {
 		j.emitPair(op, input, row, p.row)
 	}
-	if counts && op.Retracts() {
+	// The count may have begun at a witness, so its last partner need not be the row's last.
+	if counts && op.Retracts() && (j.witnesses == nil || p.Partners > 1 || j.partnerCount(1-input, p.row) == 0) {
 		j.countPartner(1-input, p, -1)
 	}
 }
@@ -247,6 +278,9 @@ func (j *join) expire() bool {
 	for input, rows := range j.stored {
 		rows.Clear()
 		j.index.clear(input)
+	}
+	if j.witnesses != nil {
+		j.witnesses.clear()
 	}
 	return true
 }
@@ -305,7 +339,7 @@ func (j *join) migrate(m *identity.Migration) {
 	}
 	for input := 0; input < len(j.stored) && j.op.Kind != logical.Inner && !j.expires; input++ {
 		j.eachRow(input, func(s storedRow) {
-			partners := int64(len(j.partners(input, s.row)))
+			partners := j.partnerCount(input, s.row)
 			j.ref(input, s.row).Partners = partners
 		})
 	}
@@ -319,10 +353,14 @@ func (j *join) holds(input int, row string) bool {
 func (j *join) replay() {
 	for input := range j.stored {
 		j.eachRow(input, func(s storedRow) {
-			partners := j.partners(input, s.row)
+			var partners []storedRow
+			if j.op.Kind.Pairs() {
+				partners = j.partners(input, s.row)
+			}
+			hasPartner := len(partners) > 0 || !j.op.Kind.Pairs() && j.partnerCount(input, s.row) > 0
 			for range s.Count {
-				j.emitAlone(vector.Replay, input, s.row, len(partners) > 0)
-				for i := 0; i < len(partners) && input == 0 && j.op.Kind.Pairs(); i++ {
+				j.emitAlone(vector.Replay, input, s.row, hasPartner)
+				for i := 0; i < len(partners) && input == 0; i++ {
 					for range partners[i].Count {
 						j.emitPair(vector.Replay, input, s.row, partners[i].row)
 					}

@@ -24,19 +24,27 @@ type sortedRows struct {
 	Slack []int64
 }
 
-// unknownSlack is a slack that is too large for an integer.
-const unknownSlack = math.MaxInt64
+const (
+	// unknownSlack is a slack that is too large for an integer.
+	unknownSlack = math.MaxInt64
+	// byAlternatives is the slack of rows that an alternativeIndex has arranged. No inequality has it.
+	byAlternatives = math.MinInt64
+)
 
-// joinIndex finds the rows that can satisfy the inequalities of a join's condition.
+// joinIndex finds the rows that can satisfy a join's condition. It sorts them by an inequality of numbers or times,
+// unless the condition has better alternatives.
 type joinIndex struct {
 	*keyed
 	inequalities []logical.Inequality
+	alternatives *alternativeIndex // nil if the rows are sorted by the inequalities
 	// decisive says that the join asks only whether a left row has a partner, and its whole condition is one inequality.
 	// Then the most favorable right row decides.
 	decisive bool
 	// unpaired says that the index has only the left rows that may lack a partner. That helps even without an
 	// inequality.
 	unpaired bool
+	// witnessed says that the join uses witnesses. Those imply unpaired, and also need the right rows by position.
+	witnessed bool
 
 	state  valueState[[2]sortedRows]
 	stores [2]*ordered.Store[entry]
@@ -56,10 +64,14 @@ type indexSource interface {
 // newJoinIndex registers its states even without an inequality, so that an edit may add or remove one.
 func newJoinIndex(p *pairing, source indexSource) *joinIndex {
 	x := &joinIndex{keyed: p.keyed, source: source, state: newValue[[2]sortedRows](p.keyed, "sorted rows")}
-	x.unpaired = p.spec.OnePairPerRow
 	var whole bool
 	x.inequalities, whole = logical.Inequalities(p.node, p.op)
 	x.decisive = whole && len(x.inequalities) == 1 && !p.op.Kind.Pairs()
+	x.witnessed = !p.op.Kind.Pairs() && !x.decisive && p.op.Condition != nil && p.op.Condition.Deterministic()
+	x.unpaired = p.spec.OnePairPerRow || x.witnessed
+	if alternatives, _ := logical.Alternatives(p.node, p.op); alternatives != nil && !x.decisive {
+		x.inequalities, x.alternatives = nil, newAlternativeIndex(p, alternatives)
+	}
 	// Only the condition itself reports an overflow, for the pairs that it is computed for.
 	lenient := &Unit{Base: p.Base, runtime: expr.Runtime{Settings: p.Config.Settings, Overflow: func(error) {}}}
 	lenient.runtime.FailOnOverflow = false
@@ -94,14 +106,23 @@ func (x *joinIndex) sidesOf(input int, row string) []int64 {
 	return x.values
 }
 
-func (x *joinIndex) helps(input int) bool { return len(x.inequalities) > 0 || x.unpaired && input == 0 }
+func (x *joinIndex) helps(input int) bool {
+	return len(x.inequalities) > 0 || x.alternatives != nil || x.witnessed || x.unpaired && input == 0
+}
 
 func (x *joinIndex) isBuilt(input int) bool {
 	if !x.helps(input) {
 		return false
 	}
 	both := x.state.get()
-	return both != nil && both[input].Slack != nil
+	if both == nil || both[input].Slack == nil {
+		return false
+	}
+	if both[input].Slack[0] == byAlternatives != (x.alternatives != nil) { // An earlier release has sorted them.
+		x.clear(input)
+		return false
+	}
+	return true
 }
 
 func (x *joinIndex) ref(input int) (*sortedRows, entryList) {
@@ -120,6 +141,9 @@ func (x *joinIndex) covers(input int) bool {
 	}
 	s, _ := x.ref(input)
 	s.Slack = slices.Repeat([]int64{-math.MaxInt64}, max(len(x.inequalities), 1))
+	if x.alternatives != nil {
+		s.Slack[0] = byAlternatives
+	}
 	x.source.each(input, func(row string) { x.add(input, row) })
 	return true
 }
@@ -127,6 +151,11 @@ func (x *joinIndex) covers(input int) bool {
 // add must be called for each row that the source gains.
 func (x *joinIndex) add(input int, row string) {
 	if !x.isBuilt(input) {
+		return
+	}
+	if x.alternatives != nil {
+		_, rows := x.ref(input)
+		x.alternatives.add(rows, input, row)
 		return
 	}
 	sides := x.sidesOf(input, row)
@@ -155,9 +184,13 @@ func (x *joinIndex) remove(input int, row string) {
 	}
 	if x.source.count(input) == 0 {
 		x.clear(input)
+		return
+	}
+	if _, rows := x.ref(input); x.alternatives != nil {
+		x.alternatives.remove(rows, input, row)
 	} else if sides := x.sidesOf(input, row); sides != nil {
-		_, rows := x.ref(input)
-		if i := indexAt(rows, sides[0], row); i >= 0 {
+		wanted := entry{At: sides[0], Packed: row}
+		if i, e, ok := rows.Find(func(e entry) bool { return byTimeAndRow(e, wanted) >= 0 }); ok && e == wanted {
 			rows.Delete(i, i+1)
 		}
 	}
@@ -211,9 +244,27 @@ func allWithin(rows entryList, place, span int64) bool {
 	return rows.At(0).At > plus(place, -span) && rows.Last().At < plus(place, span)
 }
 
+// search returns the rows of the other input, which must be covered, and where the partners of a row are among them.
+func (x *joinIndex) search(input int, row string) (entryList, []span) {
+	_, rows := x.ref(1 - input)
+	if x.alternatives != nil {
+		return rows, x.alternatives.search(rows, input, row)
+	}
+	sides := x.sidesOf(input, row)
+	if sides == nil {
+		return rows, nil
+	}
+	rows, from, to := x.between(1-input, sides)
+	return rows, []span{{from, max(from, to)}}
+}
+
 // candidates yields rows of the other input, which must be covered, among which are the partners of a row. If the index
 // is decisive, a left row gets at most one, and a right row only those that have no other partner.
 func (x *joinIndex) candidates(input int, row string) iter.Seq[entry] {
+	if x.alternatives != nil {
+		_, rows := x.ref(1 - input)
+		return x.alternatives.candidates(rows, input, row)
+	}
 	rival, hasRival := int64(0), false
 	if x.decisive && input == 1 {
 		rival, hasRival = x.bestRightRow(row)

@@ -45,6 +45,20 @@ func findEntry(rows entryList, e entry) (i int, found bool) {
 	return i, ok && next.Packed == e.Packed
 }
 
+// insertEntry adds one to such a list.
+func insertEntry(rows entryList, e entry) {
+	rows.Add(e, func(other entry) bool { return other.Packed > e.Packed })
+}
+
+// deleteEntry removes one from such a list, and reports whether it was there.
+func deleteEntry(rows entryList, e entry) bool {
+	i, found := findEntry(rows, e)
+	if found {
+		rows.Delete(i, i+1)
+	}
+	return found
+}
+
 // addByTime adds an entry without a sort key after those with its time. Rows that indexAt is to find are sorted among
 // those instead.
 func addByTime(rows entryList, e entry, findable bool) {

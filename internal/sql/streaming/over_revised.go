@@ -8,7 +8,6 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/logical"
-	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
@@ -16,30 +15,40 @@ import (
 // changes, and emits the difference. Three things spare it the whole partition:
 //
 //   - With a RankLimit, it computes only the results up to that rank.
-//   - If each result depends only on a few neighbors, it computes only those around a change.
+//   - If each result depends only on its neighbors, it computes only those around a change. If the neighbors are many,
+//     it does so until that has cost more than computing once for all changes that are held back.
 //   - Otherwise the partition keeps the accumulators of a row near its end, and the computation resumes there. That row
 //     is Margin rows from the end, which grows with the distance at which changes arrive.
+//
+// With a backlog, it holds back more changes the more results it has last computed, so each row pays for a few.
 type revisedOver struct {
 	*over
 	changed []string            // keys, in the order of their first change
 	before  map[string][]string // their results then, from the row at which the computation resumes
 
-	neighbors int // on each side of a row, that its results depend on; negative if those are not few
-	lead      int // the most rows after the current one that LEAD reads
-	resumes   bool
+	spent map[string]int // by key: the rows around its changes since the last flush
+
+	reach           logical.Reach
+	bounded, narrow bool // there is a reach, and it is of few rows
+	lead            int  // the most rows after the current one that LEAD reads
+	resumes         bool
 }
 
 const (
 	// fewRows is the most rows of a partition that is always computed as a whole.
 	fewRows      = 64
 	maxNeighbors = 32
+	// rowsPerResult is about how many rows can be stored in the time of computing and emitting one result again.
+	rowsPerResult = 4
 )
 
 // RevisedOver returns that operator.
 func RevisedOver(n *logical.Node, op logical.Over) Keyed {
 	return newKeyed(n, [2][]int{op.Keys}, State{What: "all rows"}, func(k *keyed) *revisedOver {
-		o := &revisedOver{over: newOver(k), before: map[string][]string{}, neighbors: neighborsOf(op)}
-		o.resumes = o.neighbors < 0 && k.spec.RankLimit.Last == 0
+		o := &revisedOver{over: newOver(k), before: map[string][]string{}, spent: map[string]int{}}
+		o.reach, o.bounded = op.Reach(n.Inputs[0])
+		o.narrow = o.bounded && !o.reach.HasRange && o.reach.Rows <= maxNeighbors
+		o.resumes = !o.narrow && k.spec.RankLimit.Last == 0
 		for _, c := range op.Calls {
 			if c.Name == "LAG" {
 				o.lead = max(o.lead, int(-c.N))
@@ -50,27 +59,6 @@ func RevisedOver(n *logical.Node, op logical.Over) Keyed {
 		}
 		return o
 	})
-}
-
-func neighborsOf(op logical.Over) int {
-	var before, after int64
-	isFloat := func(t types.Type) bool { return vector.ClassOf(t) == vector.Floats }
-	for _, c := range op.Calls {
-		switch {
-		case c.Name == "LAG":
-			before, after = min(before, -c.N), max(after, -c.N)
-		case !op.Frame.Rows || !aggregate.IsFunction(c.Name):
-			return -1
-		case c.Distinct || isFloat(c.Type) || slices.ContainsFunc(c.ArgTypes, isFloat):
-			return -1 // Rounding or order can depend on rows that have left the frame.
-		default:
-			before, after = min(before, op.Frame.Start), max(after, op.Frame.End)
-		}
-	}
-	if before < -maxNeighbors || after > maxNeighbors {
-		return -1
-	}
-	return int(max(-before, after))
 }
 
 // byKeyAndRow is a total order, so that results do not depend on the arrival of rows.
@@ -93,16 +81,55 @@ func (o *revisedOver) row(_ int, r *keyedRow) {
 			weight = 0
 		}
 	}
-	if _, waits := o.before[o.keyed.key]; waits || o.neighbors < 0 || rows.Len() <= fewRows {
+	from, to, isLocal := o.surroundings(p, i, e.At)
+	if !isLocal {
 		o.willChange(p, i)
 		change()
 		return
 	}
+	if o.precedesResumption(p, i) {
+		p.rewind()
+	}
 	// The results at the edges lack neighbors, but in the same way before and after the change.
-	from, to := max(i-2*o.neighbors, 0), i+2*o.neighbors+1
 	before := o.allResults(&partition{Rows: slices.Collect(rows.Range(from, to))})
 	change()
 	o.emitDifference(before, o.allResults(&partition{Rows: slices.Collect(rows.Range(from, to+weight))}))
+}
+
+// surroundings returns the rows that a change at a place concerns, with all that their results depend on. isLocal says
+// that computing just those is the better way.
+func (o *revisedOver) surroundings(p *partition, place int, at int64) (from, to int, isLocal bool) {
+	rows := o.rowsOf(p)
+	if _, waits := o.before[o.keyed.key]; waits || !o.bounded || rows.Len() <= fewRows {
+		return 0, 0, false
+	}
+	from, to = place, place+1
+	widen := func(lowest, highest int64) {
+		from, to = max(from-o.reach.Rows, 0), min(to+o.reach.Rows, rows.Len())
+		if o.reach.HasRange {
+			from = min(from, rows.Search(func(e entry) bool { return e.At >= plus(lowest, -o.reach.Range) }))
+			to = max(to, rows.Search(func(e entry) bool { return e.At > plus(highest, o.reach.Range) }))
+		}
+	}
+	if widen(at, at); o.reach.HasRange && from < to {
+		widen(min(at, rows.At(from).At), max(at, rows.At(to-1).At))
+	} else {
+		widen(at, at)
+	}
+	if o.narrow {
+		return from, to, true
+	}
+	atOnce, spent := rows.Len(), o.spent[o.keyed.key]+to-from+1
+	if !o.precedesResumption(p, place) {
+		atOnce -= p.Emitted
+	}
+	o.spent[strings.Clone(o.keyed.key)] = spent
+	return from, to, 2*spent < atOnce
+}
+
+// precedesResumption reports whether a change at a place concerns the rows that the computation skips.
+func (o *revisedOver) precedesResumption(p *partition, place int) bool {
+	return p.Emitted > 0 && place <= max(p.To, p.Emitted+o.lead)
 }
 
 // find is findEntry that reads few sort keys if the first is an integer, which At has too.
@@ -118,7 +145,7 @@ func (o *revisedOver) find(rows entryList, e entry) (i int, found bool) {
 func (o *revisedOver) willChange(p *partition, place int) {
 	p.Margin = max(p.Margin-1, 2*(o.rowsOf(p).Len()-place))
 	before, waits := o.before[o.keyed.key]
-	if skipped := p.Emitted; skipped > 0 && place <= max(p.To, skipped+o.lead) {
+	if skipped := p.Emitted; o.precedesResumption(p, place) {
 		if p.rewind(); waits {
 			o.before[strings.Clone(o.keyed.key)] = append(o.allResults(p)[:skipped], before...)
 		}
@@ -154,6 +181,7 @@ func (o *revisedOver) withinLimit(rows entryList) (n int) {
 }
 
 func (o *revisedOver) emitChanges() {
+	computed := 0
 	for _, key := range o.changed {
 		o.setKey(key)
 		p, _ := o.state.ref()
@@ -162,9 +190,11 @@ func (o *revisedOver) emitChanges() {
 			o.state.Clear()
 		}
 		o.emitDifference(o.before[key], now)
+		computed += len(now)
 	}
 	clear(o.before)
-	o.changed = o.changed[:0]
+	clear(o.spent)
+	o.changed, o.flushAt = o.changed[:0], max(maxCoalescedRows, rowsPerResult*computed)
 }
 
 // nextStart returns the row at which the next computation should resume. It is the first of its peers.

@@ -2,9 +2,8 @@ package streaming
 
 import (
 	"errors"
-	"sort"
+	"math"
 
-	"github.com/flink-go/flink-go/graph/operator"
 	backend "github.com/flink-go/flink-go/internal/engine/state"
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/identity"
@@ -38,7 +37,7 @@ func AggregateSlices(n *logical.Node, op logical.Aggregate, s Slicing) Keyed {
 // sliceAggregation emits the windows of a key one by one. Each key has one timer, for its next window.
 type sliceAggregation struct {
 	*aggregation
-	windows Windows
+	windows slidingWindows
 	calls   []aggregate.Call // for the accumulators of a slice, as op.Calls are for those of a window
 	slicer  *aggregate.Slicer
 	slices  valueState[aggregate.Slices]
@@ -48,22 +47,11 @@ type sliceAggregation struct {
 }
 
 func newSliceAggregation(groups *aggregation, w Windows) *sliceAggregation {
-	a := &sliceAggregation{aggregation: groups, windows: w}
+	a := &sliceAggregation{aggregation: groups, windows: slidingWindows{groups.keyed, w, groups.op.Closing.AtEnd}}
 	a.slices = newValue[aggregate.Slices](a.keyed, slicesState)
 	a.slicer = aggregate.NewSlicer(a.op.Calls, w.Window.Step, newStore[aggregate.Slice](a.keyed, moreSlicesState))
 	a.calls, a.op.Calls = a.op.Calls, a.slicer.Results()
 	return a
-}
-
-// closes returns the watermark at which a window is final.
-func (a *sliceAggregation) closes(end int64) int64 {
-	if a.op.Closing.AtEnd {
-		return operator.MaxWatermark
-	}
-	if end != a.lastWindow.end || !a.lastWindow.known {
-		a.lastWindow = closingTime{true, end, closesInOrder(end, a.windows.Window.Zone)}
-	}
-	return a.lastWindow.closes
 }
 
 func (a *sliceAggregation) row(_ int, r *keyedRow) {
@@ -72,10 +60,11 @@ func (a *sliceAggregation) row(_ int, r *keyedRow) {
 	if a.partial {
 		rows, rest = vector.UnpackInt(rest)
 	}
-	first, last := windowEnds(&a.windows.Window, sliceEnd-1)
-	if first <= last {
-		first = a.firstOpen(first, last, rows)
+	notBefore := int64(math.MinInt64)
+	if all := a.slices.get(); all != nil && len(all.Runs) > 0 {
+		notBefore = all.Next
 	}
+	first, last := a.windows.open(sliceEnd, notBefore, rows)
 	if first > last {
 		return
 	}
@@ -89,27 +78,11 @@ func (a *sliceAggregation) row(_ int, r *keyedRow) {
 		}
 	})
 	if !isNew && all.Next != next {
-		a.timers.Cancel(a.closes(next))
+		a.timers.Cancel(a.windows.closes(next))
 	}
 	if isNew || all.Next != next {
-		backend.SetNewTimer(a.timers, a.closes(first))
+		backend.SetNewTimer(a.timers, a.windows.closes(first))
 	}
-}
-
-// firstOpen skips the windows for which some rows are late, and counts the rows for each of those.
-func (a *sliceAggregation) firstOpen(first, last, rows int64) int64 {
-	step, open, watermark := a.windows.Window.Step, first, a.rowWatermark()
-	if a.closes(first) <= watermark {
-		isOpen := func(i int) bool { return a.closes(first+int64(i)*step) > watermark }
-		open += step * int64(sort.Search(int((last-first)/step)+1, isOpen))
-	}
-	if all := a.slices.get(); all != nil && len(all.Runs) > 0 { // a rescale can set the watermark back
-		open = max(open, min(all.Next, last+step))
-	}
-	if open > first {
-		a.late.Late((open-first)/step*rows, a.closes(first), max(watermark, a.closes(open-step)))
-	}
-	return open
 }
 
 func (a *sliceAggregation) timer(int64) {
@@ -118,7 +91,7 @@ func (a *sliceAggregation) timer(int64) {
 	a.results = a.appendResults(a.results[:0], &a.emitted, true)
 	a.buf = append(a.windows.appendKey(a.buf[:0], a.key, all.Next), a.results...)
 	if a.slicer.Advance(all) {
-		backend.SetNewTimer(a.timers, a.closes(all.Next))
+		backend.SetNewTimer(a.timers, a.windows.closes(all.Next))
 	} else {
 		a.slices.Clear()
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"iter"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/flink-go/flink-go/graph/operator"
@@ -25,10 +26,10 @@ const (
 	WindowTime
 )
 
-// Windows are those that an aggregation forms itself.
+// Windows are those that an aggregation or a Top-N forms itself.
 type Windows struct {
 	Window logical.Window
-	Bounds []Bound // by key of the aggregation
+	Bounds []Bound // by key of an aggregation, or by input column of a Top-N
 }
 
 // Slicing describes HOP or CUMULATE and its GROUP BY as one operator. In its input, the rows are in tumbling windows so
@@ -93,6 +94,43 @@ func (w *Windows) appendKey(dst []byte, key string, end int64) []byte {
 		}
 	}
 	return dst
+}
+
+// slidingWindows are the Windows of a running operator that reads slices.
+type slidingWindows struct {
+	keyed *keyed
+	Windows
+	atEnd bool // of the input, and not before, all windows close
+}
+
+// closes returns the watermark at which a window is final.
+func (w *slidingWindows) closes(end int64) int64 {
+	if w.atEnd {
+		return operator.MaxWatermark
+	}
+	last := &w.keyed.lastWindow
+	if end != last.end || !last.known {
+		*last = closingTime{true, end, closesInOrder(end, w.Window.Zone)}
+	}
+	return last.closes
+}
+
+// open returns the ends of the first and the last window that some rows of a slice are in time for, and counts the rows
+// as late for each earlier one. The windows before next are closed in any case: a rescale can set the watermark back.
+func (w *slidingWindows) open(sliceEnd, next, rows int64) (open, last int64) {
+	first, last := windowEnds(&w.Window, sliceEnd-1)
+	if first > last {
+		return first, last
+	}
+	step, open, watermark := w.Window.Step, first, w.keyed.rowWatermark()
+	if w.closes(first) <= watermark {
+		isOpen := func(i int) bool { return w.closes(first+int64(i)*step) > watermark }
+		open += step * int64(sort.Search(int((last-first)/step)+1, isOpen))
+	}
+	if open = max(open, min(next, last+step)); open > first {
+		w.keyed.late.Late((open-first)/step*rows, w.closes(first), max(watermark, w.closes(open-step)))
+	}
+	return open, last
 }
 
 // PackSlices returns the operator that makes the records for RouteSlices.
