@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats"
 )
@@ -28,6 +30,14 @@ type BatchDecoder[T any] interface {
 	// Rows sets *v to the rows [from, to).
 	Rows(v *T, from, to int)
 	Reset()
+}
+
+// BulkDecoder is a BatchDecoder that is faster with many messages at once, if each of them is one row.
+type BulkDecoder interface {
+	// Stage takes a message as Add does, but only for the next AddStaged. It may refuse it.
+	Stage(m *RawMessage) bool
+	// AddStaged adds the rows of the first n staged messages. The others are left to Add.
+	AddStaged() (n int)
 }
 
 // RecordAttributes are what a Kafka record has besides its message. A decoder of batches with a method
@@ -82,6 +92,7 @@ func (s *batchSubtask[T]) OpenSplit(split stream.Split) (stream.Reader[T], error
 	}); ok {
 		user.UseAttributes(&r.attributes)
 	}
+	r.bulk, _ = r.decoder.(BulkDecoder)
 	if split.Position != nil {
 		if err := json.Unmarshal(split.Position, &r.begun); err != nil {
 			return nil, fmt.Errorf("position in split %s: %w", split.ID, err)
@@ -100,11 +111,18 @@ type batchReader[T any] struct {
 	decoder    BatchDecoder[T]
 	attributes RecordAttributes
 	begun      begunRecord
+
+	bulk   BulkDecoder // the decoder, or nil
+	staged []bookmark
+	singly int // records for Add before the next are staged
 }
 
 func (r *batchReader[T]) Next(v *T) (int64, stream.Status, error) {
 	r.decoder.Reset()
 	for from, to := 0, 0; ; {
+		if to += r.addInBulk(r.format.MaxRows - (to - from)); to-from == r.format.MaxRows {
+			return stream.NoTimestamp, r.emit(v, from, to), nil
+		}
 		record, status := r.nextRecord()
 		if record == nil && to == from {
 			r.ended = status == stream.End
@@ -124,18 +142,50 @@ func (r *batchReader[T]) Next(v *T) (int64, stream.Status, error) {
 		case err != nil && to == from:
 			return 0, stream.Record, undecodable(record, err)
 		case err != nil:
-			r.unread()
+			r.rewind(r.before)
 			return stream.NoTimestamp, r.emit(v, from, to), nil //nolint:nilerr // the next call reports it
 		case rows-from < r.format.MaxRows:
 			to = rows
 		default:
 			if rows-from > r.format.MaxRows {
-				r.unread()
+				r.rewind(r.before)
 				r.begun = begunRecord{record.Offset, from + r.format.MaxRows - to}
 			}
 			return stream.NoTimestamp, r.emit(v, from, from+r.format.MaxRows), nil
 		}
 	}
+}
+
+// addInBulk adds up to room records of the current chunk, each of which is one row, and returns their number.
+func (r *batchReader[T]) addInBulk(room int) int {
+	if r.singly > 0 {
+		r.singly--
+		return 0
+	}
+	// A refill must not look ahead: a partition that has met its limit counts as read up to there.
+	if r.bulk == nil || r.following != nil || r.begun.Rows > 0 && r.position.Offset <= r.begun.Offset {
+		return 0
+	}
+	for r.staged = r.staged[:0]; len(r.staged) < room && r.cursor.batch < len(r.current.batches); {
+		record, _ := r.nextRecord()
+		if record == nil {
+			break
+		}
+		if r.attributes = r.batch.RecordAttributes; !r.bulk.Stage(&record.RawMessage) {
+			r.rewind(r.before)
+			break
+		}
+		r.staged = append(r.staged, r.before)
+	}
+	if len(r.staged) == 0 {
+		return 0
+	}
+	n := r.bulk.AddStaged()
+	if n < len(r.staged) {
+		r.rewind(r.staged[n])
+		r.singly = len(r.staged) - n - 1 // so no record is staged twice
+	}
+	return n
 }
 
 func (r *batchReader[T]) emit(v *T, from, to int) stream.Status {
@@ -163,13 +213,13 @@ type BatchEncoder[T any] interface {
 }
 
 // WriteBatches is like WriteMessages for the rows of batches, which it borrows. Each subtask calls newEncoder.
+// Of the ClientOptions for producers, only kgo.ProducerLinger applies.
 func WriteBatches[T any](config SinkConfig, newEncoder func() BatchEncoder[T]) stream.Sink[T] {
-	open := writeMessages(config, formats.Bytes(), formats.Bytes(), true)
 	info := stream.SinkInfo{
 		Name: strings.TrimSpace("Kafka " + config.Topic), Faults: config.faults(false), Claim: config.claim(),
 	}
 	return stream.DescribeSink(info, func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
-		messages, err := open(ctx)
+		p, err := openProducer(ctx, &config, true)
 		if err != nil {
 			return nil, err
 		}
@@ -177,17 +227,19 @@ func WriteBatches[T any](config SinkConfig, newEncoder func() BatchEncoder[T]) s
 		if user, ok := encoder.(interface{ UseTask(*stream.RuntimeContext) }); ok {
 			user.UseTask(ctx)
 		}
-		if t, ok := messages.(transactionalWriter[RawMessage]); ok {
-			return transactionalBatchWriter[T]{&batchWriter[T]{t.producer, t, encoder}, t.Transactional}, nil
+		w := &batchWriter[T]{producer: p, encoder: encoder, topics: topicChooser{config: &config}}
+		if config.ExactlyOnce {
+			return transactionalBatchWriter[T]{w, p.transactions}, nil
 		}
-		return &batchWriter[T]{messages.(*writer[RawMessage]).producer, messages, encoder}, nil
+		return w, nil
 	})
 }
 
 type batchWriter[T any] struct {
 	*producer
-	messages stream.Writer[RawMessage]
-	encoder  BatchEncoder[T]
+	encoder BatchEncoder[T]
+	topics  topicChooser
+	record  kgo.Record // refers to the bytes of a message
 }
 
 type transactionalBatchWriter[T any] struct {
@@ -205,21 +257,13 @@ func (w *batchWriter[T]) SnapshotState(ctx *stream.SnapshotContext) error {
 	return w.producer.SnapshotState(ctx)
 }
 
-// BorrowsRecords implements stream.BorrowingWriter.
-func (*batchWriter[T]) BorrowsRecords() bool { return true }
-
 // Write fails the attempt on any error, because a policy could only drop the rest of the batch.
 func (w *batchWriter[T]) Write(v *T) error {
-	now := time.Now() // the client would read the clock for each message
+	now := time.Now() // the sender would read the clock for each message
 	for row := range w.encoder.Len(v) {
 		m, err := w.encoder.Message(v, row)
 		if err == nil {
-			own := m.Time
-			if own.IsZero() {
-				m.Time = now
-			}
-			err = w.messages.Write(m)
-			m.Time = own
+			err = w.send(&w.record, stream.NoTimestamp, w.refer(m, now))
 		}
 		if err != nil {
 			w.fail(err)
@@ -227,4 +271,28 @@ func (w *batchWriter[T]) Write(v *T) error {
 		}
 	}
 	return nil
+}
+
+// refer makes w.record that of a message.
+func (w *batchWriter[T]) refer(m *RawMessage, now time.Time) error {
+	r := &w.record
+	r.Key, r.Value, r.Timestamp = nullIf(m.NoKey, m.Key), nullIf(m.Tombstone, m.Value), m.Time
+	if m.Time.IsZero() {
+		r.Timestamp = now
+	}
+	r.Headers = r.Headers[:0]
+	for _, h := range m.Headers {
+		r.Headers = append(r.Headers, kgo.RecordHeader(h))
+	}
+	return w.topics.address(r, m.Topic, m.Partition)
+}
+
+// nullIf returns nil only if null is set.
+func nullIf(null bool, b []byte) []byte {
+	if null {
+		return nil
+	} else if b == nil {
+		return []byte{}
+	}
+	return b
 }

@@ -27,6 +27,7 @@ type consumer struct {
 	subscribed func(topic string) bool
 	client     *kgo.Client
 	unpacker   *unpacker
+	blank      *blankFetch
 
 	stop     context.CancelFunc
 	running  sync.WaitGroup
@@ -43,6 +44,7 @@ type consumer struct {
 	room       sync.Cond // the fetchers wait for it
 	partitions map[Partition]*partition
 	fetchers   map[int32]*fetcher // by broker
+	chunks     int64              // that were fetched
 }
 
 func newConsumer(task *stream.RuntimeContext, config *SourceConfig, skipTombstones bool) (*consumer, error) {
@@ -60,7 +62,7 @@ func newConsumer(task *stream.RuntimeContext, config *SourceConfig, skipTombston
 		task:    task, config: config, subscribed: config.subscription(), client: client, changed: make(chan struct{}, 1),
 		metrics: task.Metrics().Group("KafkaSourceReader", ""), partitions: map[Partition]*partition{},
 		retentions: map[string]time.Duration{}, unrouted: make(chan struct{}, 1), fetchers: map[int32]*fetcher{},
-		unpacker: newUnpacker(client, config.isolation()),
+		unpacker: newUnpacker(client, config.isolation()), blank: newBlankFetch(client, config.isolation()),
 	}
 	c.room.L = &c.mu
 	group := config.commitGroup()

@@ -32,7 +32,6 @@ const (
 type fetcher struct {
 	*consumer
 	broker    int32
-	rounds    int64
 	interrupt func() // ends a request that lacks a new partition; guarded by consumer.mu
 }
 
@@ -42,6 +41,8 @@ type wanted struct {
 	via  *route
 	from position
 }
+
+func (w wanted) topic() string { return w.Topic }
 
 // current tells whether the response still applies. The lock is held.
 func (w wanted) current() bool { return w.route == w.via }
@@ -86,7 +87,7 @@ func (f *fetcher) awaitRoom(ctx context.Context, interrupt func()) (all []wanted
 			}
 		}
 		if len(all) > 0 && !backlogged {
-			slices.SortFunc(all, func(a, b wanted) int { return cmp.Compare(a.servedIn, b.servedIn) })
+			slices.SortFunc(all, func(a, b wanted) int { return cmp.Compare(a.servedAt, b.servedAt) })
 			f.interrupt = interrupt
 			return all, complete
 		}
@@ -128,7 +129,7 @@ var errUnanswered = errors.New("the response lacks the partition")
 func (f *fetcher) verify(ctx context.Context, all []wanted) error {
 	request := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	request.ReplicaID = -1
-	for _, group := range groupByTopic(all, func(w wanted) string { return w.Topic }) {
+	for _, group := range groupByTopic(all, wanted.topic) {
 		t := kmsg.OffsetForLeaderEpochRequestTopic{Topic: group[0].Topic}
 		for _, w := range group {
 			t.Partitions = append(t.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{
@@ -181,19 +182,28 @@ type fetchByName struct{ *kmsg.FetchRequest }
 
 func (fetchByName) MaxVersion() int16 { return 12 }
 
+// blankFetch is a request and a partition of it, with only the settings of the client's options.
+type blankFetch struct {
+	request   kmsg.FetchRequest
+	partition kmsg.FetchRequestTopicPartition
+}
+
+func newBlankFetch(client *kgo.Client, level isolation) *blankFetch {
+	b := &blankFetch{kmsg.NewFetchRequest(), kmsg.NewFetchRequestTopicPartition()}
+	b.request.IsolationLevel, b.request.Rack = int8(level), client.OptValue(kgo.Rack).(string)
+	b.request.MaxWaitMillis = int32(client.OptValue(kgo.FetchMaxWait).(time.Duration).Milliseconds())
+	b.request.MinBytes = client.OptValue(kgo.FetchMinBytes).(int32)
+	b.request.MaxBytes = client.OptValue(kgo.FetchMaxBytes).(int32)
+	b.partition.PartitionMaxBytes = client.OptValue(kgo.FetchMaxPartitionBytes).(int32)
+	return b
+}
+
 func (f *fetcher) newRequest(all []wanted, complete bool) kmsg.Request {
-	wait := f.client.OptValue(kgo.FetchMaxWait).(time.Duration)
+	request, p := new(f.blank.request), f.blank.partition
 	if !complete {
-		wait = min(wait, briefWait)
+		request.MaxWaitMillis = min(request.MaxWaitMillis, int32(briefWait.Milliseconds()))
 	}
-	request := kmsg.NewPtrFetchRequest()
-	request.MaxWaitMillis, request.IsolationLevel = int32(wait.Milliseconds()), int8(f.config.isolation())
-	request.MinBytes = f.client.OptValue(kgo.FetchMinBytes).(int32)
-	request.MaxBytes = f.client.OptValue(kgo.FetchMaxBytes).(int32)
-	request.Rack = f.client.OptValue(kgo.Rack).(string)
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.PartitionMaxBytes = f.client.OptValue(kgo.FetchMaxPartitionBytes).(int32)
-	for _, group := range groupByTopic(all, func(w wanted) string { return w.Topic }) {
+	for _, group := range groupByTopic(all, wanted.topic) {
 		t := kmsg.FetchRequestTopic{Topic: group[0].Topic, TopicID: group[0].via.topicID}
 		for _, w := range group {
 			if w.via.topicID == t.TopicID { // or one of the routes is of a replaced topic, and is about to be dropped
@@ -223,7 +233,6 @@ func (f *fetcher) fetch(ctx, request context.Context, all []wanted, complete boo
 	for _, w := range all {
 		pending[w.Partition], names[w.via.topicID] = w, w.Topic
 	}
-	f.rounds++
 	var received, advanced bool
 	for _, t := range response.Topics {
 		for i := range t.Partitions {
@@ -260,7 +269,8 @@ func (f *fetcher) receive(ctx context.Context, w wanted, raw *kmsg.FetchResponse
 		if w.failures = 0; advanced {
 			f.fetchLag.Store(time.Now().UnixMilli() - c.maxTime)
 			w.end.Store(max(w.end.Load(), raw.HighWatermark))
-			w.stable, w.servedIn = w.stable || c.after.Offset == raw.LastStableOffset, f.rounds
+			f.chunks++
+			w.stable, w.servedAt = w.stable || c.after.Offset == raw.LastStableOffset, f.chunks
 			w.push(c)
 		}
 		if err != nil {

@@ -18,6 +18,8 @@ import (
 const (
 	// maxRequestBytes keeps a request below the brokers' default socket.request.max.bytes.
 	maxRequestBytes = 64 << 20
+	// replicationTimeout is how long a leader waits for its replicas before it answers, as with franz-go.
+	replicationTimeout = 10 * time.Second
 	// goneAfter is how long a sink's topic must be missing to count as deleted. A starting broker may not know it yet.
 	goneAfter = 15 * time.Second
 )
@@ -140,7 +142,7 @@ func (s *sender) produce(l *lane, queues []*queue) {
 	}
 	request := kmsg.NewPtrProduceRequest()
 	request.Acks = -1 // all replicas that are in sync
-	request.TimeoutMillis = int32(s.shared.OptValue(kgo.ProduceRequestTimeout).(time.Duration).Milliseconds())
+	request.TimeoutMillis = int32(replicationTimeout.Milliseconds())
 	if s.transaction.ID != "" {
 		request.TransactionID = &s.transaction.ID
 	}

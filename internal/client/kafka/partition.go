@@ -70,7 +70,7 @@ type partition struct {
 	assigned   bool            // its position is checked, so it may be fetched
 	route      *route          // nil unless it is assigned and its leader is known
 	failures   int             // of requests since the last good fetch
-	servedIn   int64           // the round of its fetcher that last had records for it
+	servedAt   int64           // consumer.chunks when it last got one
 	dormant    bool            // the topic is deleted or no longer subscribed
 	paused     bool            // by watermark alignment
 	reachable  bool            // end is recent
@@ -131,9 +131,9 @@ func (p *partition) nextRecord() (*record, stream.Status) {
 	}
 }
 
-// unread makes nextRecord return its last record again.
-func (p *partition) unread() {
-	p.cursor, p.position.Offset, p.position.Epoch = p.before.cursor, p.before.offset, p.before.epoch
+// rewind makes nextRecord return a record of the current chunk again.
+func (p *partition) rewind(to bookmark) {
+	p.cursor, p.position.Offset, p.position.Epoch = to.cursor, to.offset, to.epoch
 }
 
 // advance moves past the rest of the current chunk, which has no records, and on to the next one.

@@ -179,12 +179,15 @@ func (p *producer) reserve() (*kgo.Record, *[]byte) {
 		p.slab = p.slabs.Get().(*slab)
 		p.slab.reset()
 	}
+	if p.byBatch { // the sender has copied the previous record, so this one takes its place
+		p.slab.arena = p.slab.arena[:0]
+	}
 	r := &p.slab.records[p.slab.used]
 	*r = kgo.Record{Headers: r.Headers[:0]}
 	return r, &p.slab.arena
 }
 
-// send produces the reserved record, unless it could not be encoded.
+// send produces a record, unless it could not be encoded. It must be the reserved one, unless a sender takes it.
 func (p *producer) send(r *kgo.Record, eventTime int64, encodeErr error) error {
 	if encodeErr != nil {
 		if errors.Is(encodeErr, formats.ErrUnavailable) {
@@ -222,7 +225,6 @@ func (p *producer) send(r *kgo.Record, eventTime int64, encodeErr error) error {
 		p.client.Produce(p.ctx, r, p.slab.promise)
 		return nil
 	}
-	p.slab.arena = p.slab.arena[:0] // the sender copies the record, so the next one takes its place
 	if err := p.sender.add(r); err != nil {
 		p.fail(err)
 		return context.Cause(p.ctx)

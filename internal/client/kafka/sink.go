@@ -97,7 +97,7 @@ func (c *SinkConfig) checkClaim(ctx *stream.RuntimeContext) error {
 
 // Write returns a sink that writes each record as the value of a Kafka record without a key.
 func Write[T any](config SinkConfig, format formats.Format[T]) stream.Sink[T] {
-	return newSink(&config, config.faults(true), format == nil, false, func(ctx context.Context) encoder[T] {
+	return newSink(&config, config.faults(true), format == nil, func(ctx context.Context) encoder[T] {
 		values := &perTopic[formats.Encoder[T]]{create: format.NewEncoder}
 		return func(v *T, r *kgo.Record, arena *[]byte) (err error) {
 			r.Topic = config.Topic
@@ -111,25 +111,16 @@ func Write[T any](config SinkConfig, format formats.Format[T]) stream.Sink[T] {
 func WriteMessages[K, V any](
 	config SinkConfig, key formats.Format[K], value formats.Format[V],
 ) stream.Sink[Message[K, V]] {
-	return writeMessages(config, key, value, false)
-}
-
-func writeMessages[K, V any](
-	config SinkConfig, key formats.Format[K], value formats.Format[V], ownOptions bool,
-) stream.Sink[Message[K, V]] {
-	faults, noFormat := config.faults(false), key == nil || value == nil
-	return newSink(&config, faults, noFormat, ownOptions, func(ctx context.Context) encoder[Message[K, V]] {
+	noFormat := key == nil || value == nil
+	return newSink(&config, config.faults(false), noFormat, func(ctx context.Context) encoder[Message[K, V]] {
 		keys := &perTopic[formats.Encoder[K]]{create: key.NewEncoder, key: true}
 		values := &perTopic[formats.Encoder[V]]{create: value.NewEncoder}
-		topics := &topicChooser{fixed: config.Topic}
+		topics := &topicChooser{config: &config}
 		return func(m *Message[K, V], r *kgo.Record, arena *[]byte) (err error) {
-			if r.Topic, err = topics.choose(m.Topic); err != nil {
+			if err := topics.address(r, m.Topic, m.Partition); err != nil {
 				return err
 			}
-			if config.ManualPartitions && m.Partition < 0 {
-				return fmt.Errorf("the message has the negative Partition %d", m.Partition)
-			}
-			r.Timestamp, r.Partition = m.Time, m.Partition
+			r.Timestamp = m.Time
 			addHeaders(r, m.Headers, arena)
 			if !m.NoKey {
 				if r.Key, err = encodeField(ctx, keys, r.Topic, &m.Key, arena); err != nil {
@@ -146,13 +137,23 @@ func writeMessages[K, V any](
 
 // topicChooser checks each topic name that messages bring once, and keeps a copy of it.
 type topicChooser struct {
-	fixed string
-	seen  map[string]string
+	config *SinkConfig
+	seen   map[string]string
+}
+
+// address gives a record the topic and the partition for those of its message.
+func (c *topicChooser) address(r *kgo.Record, topic string, partition int32) (err error) {
+	if c.config.ManualPartitions && partition < 0 {
+		return fmt.Errorf("the message has the negative Partition %d", partition)
+	}
+	r.Partition = partition
+	r.Topic, err = c.choose(topic)
+	return err
 }
 
 func (c *topicChooser) choose(own string) (string, error) {
-	if c.fixed != "" {
-		return c.fixed, nil
+	if c.config.Topic != "" {
+		return c.config.Topic, nil
 	}
 	if name, ok := c.seen[own]; ok {
 		return name, nil
@@ -200,21 +201,17 @@ func encodeField[T any](
 // encoder fills r, whose bytes it appends to the arena.
 type encoder[T any] func(v *T, r *kgo.Record, arena *[]byte) error
 
-// newSink returns a sink. ownOptions says that the ClientOptions are not a user's, and are all known to a sender.
 func newSink[T any](
-	config *SinkConfig, faults []string, noFormat, ownOptions bool, newEncoder func(context.Context) encoder[T],
+	config *SinkConfig, faults []string, noFormat bool, newEncoder func(context.Context) encoder[T],
 ) stream.Sink[T] {
 	if noFormat {
 		faults = append(faults, "the format is nil")
 	}
 	info := stream.SinkInfo{Name: strings.TrimSpace("Kafka " + config.Topic), Faults: faults, Claim: config.claim()}
 	return stream.DescribeSink(info, func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
-		if err := config.checkClaim(ctx); err != nil {
-			return nil, config.Cluster.reword(err)
-		}
-		p, err := newProducer(ctx, config, ownOptions || len(config.Cluster.ClientOptions) == 0)
+		p, err := openProducer(ctx, config, len(config.Cluster.ClientOptions) == 0)
 		if err != nil {
-			return nil, refusal(config.Cluster.explain(err))
+			return nil, err
 		}
 		w := &writer[T]{p, newEncoder(ctx.Context())}
 		if config.ExactlyOnce {
@@ -222,6 +219,14 @@ func newSink[T any](
 		}
 		return w, nil
 	})
+}
+
+func openProducer(ctx *stream.RuntimeContext, config *SinkConfig, byBatch bool) (*producer, error) {
+	if err := config.checkClaim(ctx); err != nil {
+		return nil, config.Cluster.reword(err)
+	}
+	p, err := newProducer(ctx, config, byBatch)
+	return p, refusal(config.Cluster.explain(err))
 }
 
 type writer[T any] struct {

@@ -94,9 +94,10 @@ type object struct {
 }
 
 type member struct {
-	*node         // nil if the field is unused
-	prefix string // the quoted name and a colon
-	seen   uint64 // the count of the last object that had it
+	*node           // nil if the field is unused
+	prefix string   // the quoted name and a colon
+	short  [16]byte // the start of prefix
+	seen   uint64   // the count of the last object that had it
 	column int
 }
 
@@ -104,6 +105,7 @@ func newObject(fields []Field) *object {
 	o, byName := &object{fields: fields, values: make([]vector.Value, len(fields))}, map[string]int{}
 	for i, f := range fields {
 		m := member{prefix: string(AppendJSONString(nil, f.Name)) + ":", column: f.Column}
+		copy(m.short[:], m.prefix)
 		if f.Column != Unused {
 			m.node = newNode(f.Type)
 		}

@@ -4,12 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/flink-go/flink-go/internal/format/jsonscan"
-	"github.com/flink-go/flink-go/internal/sql/display"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
@@ -41,11 +39,11 @@ func (e *jsonEncoder) Append(dst []byte, b *vector.Batch, row int) ([]byte, erro
 		case v.IsNull(row):
 			dst = e.member(dst, m, null)
 		case m.integer:
-			dst = append(strconv.AppendInt(append(dst, m.prefix...), v.Ints[row], 10), ',')
+			dst = append(appendInt(m.appendPrefix(dst), v.Ints[row]), ',')
 		case m.typ.Kind == types.Varchar:
-			dst = append(AppendJSONString(append(dst, m.prefix...), v.Strs[row]), ',')
+			dst = append(AppendJSONString(m.appendPrefix(dst), v.Strs[row]), ',')
 		case m.typ.Kind == types.Double && isFinite(v.Floats[row]):
-			dst = append(display.AppendFloat(append(dst, m.prefix...), v.Floats[row], 64), ',')
+			dst = append(appendDouble(m.appendPrefix(dst), v.Floats[row]), ',')
 		default:
 			dst = e.member(dst, m, v.Get(row))
 			if e.err != nil {
@@ -61,6 +59,15 @@ func (e *jsonEncoder) Append(dst []byte, b *vector.Batch, row int) ([]byte, erro
 	return closeList(dst, '}'), nil
 }
 
+// appendPrefix copies a short prefix as two words, which saves a call.
+func (m *member) appendPrefix(dst []byte) []byte {
+	if end := len(dst) + len(m.short); len(m.prefix) <= len(m.short) && end <= cap(dst) {
+		*(*[len(m.short)]byte)(dst[len(dst):end]) = m.short
+		return dst[:len(dst)+len(m.prefix)]
+	}
+	return append(dst, m.prefix...)
+}
+
 // closeList ends a list in which a comma follows each element.
 func closeList(dst []byte, closing byte) []byte {
 	if dst[len(dst)-1] == ',' {
@@ -73,7 +80,7 @@ func (e *jsonEncoder) member(dst []byte, m *member, x vector.Value) []byte {
 	if x.Null && e.OmitNulls {
 		return dst
 	}
-	return append(e.value(append(dst, m.prefix...), m.node, x), ',')
+	return append(e.value(m.appendPrefix(dst), m.node, x), ',')
 }
 
 func (e *jsonEncoder) value(dst []byte, n *node, x vector.Value) []byte {

@@ -159,7 +159,13 @@ func (t *topic) newDecoder(columns []int) *messageDecoder {
 	d := &messageDecoder{table: t, columns: columns, batch: t.NewBatch(columns)}
 	d.value = codec.NewMessageDecoder(t.value.Format, fields)
 	d.envelope, d.nullIsRow = t.newEnvelope(columns), t.value.Name == "raw" && !fields[0].Type.NotNull
-	for _, c := range columns {
+	if d.envelope == nil {
+		d.lines = codec.NewMessageLines(t.value.Format, fields)
+	}
+	for i, c := range columns {
+		if !slices.ContainsFunc(fields, func(f codec.Field) bool { return f.Column == i }) {
+			d.outside = append(d.outside, i)
+		}
 		d.inKey = append(d.inKey, slices.Index(t.keyColumns, c))
 		d.needsKey = d.needsKey || slices.Contains(t.onlyInKey, t.Columns[c].Name)
 	}
@@ -175,8 +181,10 @@ type messageDecoder struct {
 	inKey         []int // for each column its index in keyRow, or -1
 	needsKey      bool  // also beside a value
 	nullIsRow     bool  // a tombstone is a row whose value is NULL, unless the table has upserts
+	outside       []int // the columns that are not in the value
 	key, value    codec.Decoder
-	envelope      *envelope // nil if no column comes from it
+	lines         *codec.MessageLines // nil if values cannot be decoded in bulk
+	envelope      *envelope           // nil if no column comes from it
 	attributes    *kafka.RecordAttributes
 	batch, keyRow *vector.Batch
 	arena         codec.Arena
@@ -213,6 +221,28 @@ func (d *messageDecoder) Add(m *kafka.RawMessage) (int, error) {
 		}
 	}
 	return b.Len, nil
+}
+
+// Stage implements kafka.BulkDecoder.
+func (d *messageDecoder) Stage(m *kafka.RawMessage) bool {
+	if d.lines == nil || d.needsKey && d.decodeKey(m) != nil || !d.lines.Add(rawmem.String(m.Value)) {
+		return false
+	}
+	for _, i := range d.outside {
+		d.batch.Columns[i].Append(d.outsideValue(i, m))
+	}
+	return true
+}
+
+// AddStaged implements kafka.BulkDecoder.
+func (d *messageDecoder) AddStaged() int {
+	n := d.lines.Decode(d.batch)
+	for _, i := range d.outside {
+		if column := &d.batch.Columns[i]; column.Len() > d.batch.Len {
+			*column = column.Slice(0, d.batch.Len)
+		}
+	}
+	return n
 }
 
 func (d *messageDecoder) decodeKey(m *kafka.RawMessage) error {
@@ -307,8 +337,15 @@ func (t *topic) Sink(bool) (*connect.Sink, error) {
 	if err != nil {
 		return nil, err
 	}
+	var metadata []int
+	for i, c := range t.Columns {
+		if c.Metadata != "" {
+			metadata = append(metadata, i)
+		}
+	}
 	newEncoder := func() kafka.BatchEncoder[vector.Batch] {
 		e := &messageEncoder{table: t, value: t.value.NewEncoder(fields), mayWrite: mayWrite, rawKey: -1, rawValue: -1}
+		e.metadata = metadata
 		if t.key.Name == "raw" {
 			e.rawKey = t.keyColumns[0]
 		}
@@ -348,7 +385,8 @@ type messageEncoder struct {
 	mayWrite         func(topic string) bool
 	spelling         string // of the keys; "" until the first row or checkpoint
 	key, value       codec.Encoder
-	rawKey, rawValue int // the column in the format raw, whose NULL is Kafka's null; or -1
+	rawKey, rawValue int   // the column in the format raw, whose NULL is Kafka's null; or -1
+	metadata         []int // columns
 	message          kafka.RawMessage
 }
 
@@ -368,9 +406,9 @@ func (e *messageEncoder) Message(b *vector.Batch, row int) (_ *kafka.RawMessage,
 		m.Value, err = e.value.Append(m.Value[:0], b, row)
 	}
 	m.Time, m.Headers, m.Topic = time.Time{}, m.Headers[:0], ""
-	for i := range e.table.Columns {
-		if c := &e.table.Columns[i]; c.Metadata != "" && !b.Columns[i].IsNull(row) {
-			e.addMetadata(c, b.Columns[i].Get(row))
+	for _, i := range e.metadata {
+		if !b.Columns[i].IsNull(row) {
+			e.addMetadata(&e.table.Columns[i], b.Columns[i].Get(row))
 		}
 	}
 	if e.mayWrite != nil && !e.mayWrite(m.Topic) {
