@@ -50,11 +50,18 @@ func newSlidingCase(t *testing.T, seed uint64) *slidingCase {
 	return c
 }
 
-func (c *slidingCase) script() string {
-	kind, calls := "HOP", []string{"COUNT(*)", "SUM(v)", "MIN(v)", "COUNT(DISTINCT v)"}
+// function returns the call of the window table function.
+func (c *slidingCase) function() string {
+	kind := "HOP"
 	if c.cumulates {
 		kind = "CUMULATE"
 	}
+	return fmt.Sprintf("%s(TABLE t, DESCRIPTOR(ts), INTERVAL '%d' MINUTE, INTERVAL '%d' MINUTE(3), INTERVAL '%d' MINUTE)",
+		kind, c.step, c.size, c.offset)
+}
+
+func (c *slidingCase) script() string {
+	calls := []string{"COUNT(*)", "SUM(v)", "MIN(v)", "COUNT(DISTINCT v)"}
 	if !c.combines {
 		calls = append(calls, "CAST(4 * SUM(CAST(v AS DOUBLE) / 4) AS INT)",
 			"CAST(ROUND(VAR_POP(CAST(v AS DOUBLE)) * COUNT(*) * COUNT(*)) AS BIGINT)", "LAST_VALUE(v)",
@@ -66,8 +73,7 @@ func (c *slidingCase) script() string {
 			WATERMARK FOR ts AS ts - INTERVAL '%d' MINUTE(3)) WITH (%s'json');
 		CREATE TABLE w (k INT, opens TIMESTAMP(3), closes TIMESTAMP(3), results STRING) WITH ('connector' = 'print');
 		INSERT INTO w SELECT k, window_start, window_end, CONCAT_WS(' ', %s)
-		FROM %s(TABLE t, DESCRIPTOR(ts), INTERVAL '%d' MINUTE, INTERVAL '%d' MINUTE(3), INTERVAL '%d' MINUTE)
-		GROUP BY window_end, k, window_start`, c.zone, c.delay, unusedFiles, texts, kind, c.step, c.size, c.offset)
+		FROM %s GROUP BY window_end, k, window_start`, c.zone, c.delay, unusedFiles, texts, c.function())
 }
 
 // local returns what the clocks show at an instant.
@@ -84,11 +90,17 @@ func (c *slidingCase) isWindow(start, end int64) bool {
 	return (start-c.offset)%c.step == 0 && end-start == c.size
 }
 
-// want adds each row to each of its windows that the clocks will show again after the watermark.
-func (c *slidingCase) want() (rows []string) {
-	type window struct{ key, start, end int64 }
-	values, watermark := map[window][]int64{}, c.rows[0].at-c.delay
-	for _, r := range c.rows {
+type slidingWindow struct{ key, start, end int64 }
+
+func (w slidingWindow) bounds() string {
+	format := func(at int64) string { return time.Unix(60*at, 0).UTC().Format(time.DateTime + ".000") }
+	return format(w.start) + " " + format(w.end)
+}
+
+// windows adds the number of each row to each of its windows that the clocks will show again after the watermark.
+func (c *slidingCase) windows() map[slidingWindow][]int {
+	rows, watermark := map[slidingWindow][]int{}, c.rows[0].at-c.delay
+	for i, r := range c.rows {
 		earliest := c.local(watermark)
 		for later := range int64(61) {
 			earliest = min(earliest, c.local(watermark+later))
@@ -96,22 +108,26 @@ func (c *slidingCase) want() (rows []string) {
 		at := c.local(r.at)
 		for start := at - c.size; start <= at; start++ {
 			for end := max(at, earliest) + 1; end <= start+c.size; end++ {
-				if w := (window{r.key, start, end}); c.isWindow(start, end) {
-					values[w] = append(values[w], r.value)
+				if w := (slidingWindow{r.key, start, end}); c.isWindow(start, end) {
+					rows[w] = append(rows[w], i)
 				}
 			}
 		}
 		watermark = max(watermark, r.at-c.delay)
 	}
-	format := func(at int64) string { return time.Unix(60*at, 0).UTC().Format(time.DateTime + ".000") }
-	for w, all := range values {
+	return rows
+}
+
+func (c *slidingCase) want() (rows []string) {
+	for w, numbers := range c.windows() {
+		var all []int64
 		var sum, squares int64
-		for _, v := range all {
-			sum, squares = sum+v, squares+v*v
+		for _, i := range numbers {
+			v := c.rows[i].value
+			all, sum, squares = append(all, v), sum+v, squares+v*v
 		}
 		distinct := len(slices.Compact(slices.Sorted(slices.Values(all))))
-		row := fmt.Sprintf("%d %s %s %d %d %d %d", w.key, format(w.start), format(w.end), len(all), sum,
-			slices.Min(all), distinct)
+		row := fmt.Sprintf("%d %s %d %d %d %d", w.key, w.bounds(), len(all), sum, slices.Min(all), distinct)
 		if !c.combines {
 			list := strings.ReplaceAll(strings.Trim(fmt.Sprint(all), "[]"), " ", ",")
 			row += fmt.Sprintf(" %d %d %d %s", sum, int64(len(all))*squares-sum*sum, all[len(all)-1], list)

@@ -129,13 +129,16 @@ func rewrite(n *Node, rule func(*Node) *Node) *Node {
 
 // withoutDomainJoin turns the correlated conditions of EXISTS or IN into those of its join, if the subquery only
 // filters and projects. That removes the domain also where no equality determines it.
-func withoutDomainJoin(n *Node) *Node {
+func withoutDomainJoin(n *Node) *Node { return withoutDomainBelow(n, movable) }
+
+// withoutDomainBelow is withoutDomainJoin for a subquery that projects only values which pass a test.
+func withoutDomainBelow(n *Node, canMove func(*expr.Expr) bool) *Node {
 	j, ok := n.Op.(Join)
 	if !ok || j.Kind.Pairs() {
 		return n
 	}
 	left, width := n.Inputs[0], len(n.Inputs[0].Columns)
-	paired, columns, filters := belowFilters(n.Inputs[1])
+	paired, columns, filters := belowFilters(n.Inputs[1], canMove)
 	inner, ok := paired.Op.(Join)
 	if !ok || !inner.Domain || inner.Condition != nil {
 		return n
@@ -167,16 +170,16 @@ func withoutDomainJoin(n *Node) *Node {
 
 // belowFilters returns what is below the filters and simple projections at the top of n, and in its terms the columns
 // and conditions of n.
-func belowFilters(n *Node) (below *Node, columns, conditions []*expr.Expr) {
+func belowFilters(n *Node, canMove func(*expr.Expr) bool) (below *Node, columns, conditions []*expr.Expr) {
 	switch op := n.Op.(type) {
 	case Filter:
 		if op.Condition.Deterministic() {
-			below, columns, conditions = belowFilters(n.Inputs[0])
+			below, columns, conditions = belowFilters(n.Inputs[0], canMove)
 			return below, columns, append(conditions, inline(op.Condition, columns))
 		}
 	case Project:
-		below, columns, conditions = belowFilters(n.Inputs[0])
-		if !slices.ContainsFunc(op.Exprs, func(e *expr.Expr) bool { return !movable(e) || !inlinable(e, columns) }) {
+		below, columns, conditions = belowFilters(n.Inputs[0], canMove)
+		if !slices.ContainsFunc(op.Exprs, func(e *expr.Expr) bool { return !canMove(e) || !inlinable(e, columns) }) {
 			return below, mapped(op.Exprs, func(e *expr.Expr) *expr.Expr { return inline(e, columns) }), conditions
 		}
 	}

@@ -45,18 +45,19 @@ func Inequalities(n *Node, j Join) (all []Inequality, whole bool) {
 	return append(distances, plain...), len(plain) == len(parts)
 }
 
+// onlyOverflows reports whether a value can be computed for any row, if overflows are allowed.
+func onlyOverflows(e *expr.Expr) bool {
+	return (!e.CanFailItself() || isCall(e, "+", "-", "*")) &&
+		!slices.ContainsFunc(e.Args, func(arg *expr.Expr) bool { return !onlyOverflows(arg) })
+}
+
 // sides returns two values of a join's condition as the Sides of an Inequality, and the input of the first value.
 func (n *Node) sides(a, b *expr.Expr) (sides [2]*expr.Expr, first int, ok bool) {
 	width := len(n.Inputs[0].Columns)
-	var safe func(e *expr.Expr) bool
-	safe = func(e *expr.Expr) bool {
-		return (!e.CanFailItself() || isCall(e, "+", "-", "*")) &&
-			!slices.ContainsFunc(e.Args, func(arg *expr.Expr) bool { return !safe(arg) })
-	}
 	isSide := func(e *expr.Expr, from, to int) bool {
 		class := vector.ClassOf(e.Type)
 		return (class == vector.Ints || class == vector.Floats) && len(ColumnsOf(e)) > 0 && within(e, from, to) &&
-			e.Dependencies()&^expr.OnOverflow == 0 && safe(e)
+			e.Dependencies()&^expr.OnOverflow == 0 && onlyOverflows(e)
 	}
 	if !within(a, 0, width) {
 		a, b, first = b, a, 1
@@ -109,17 +110,17 @@ func (n *Node) distanceBounds(c *expr.Expr) (all []Inequality) {
 // withDirectSemiJoins makes the correlated conditions of EXISTS and IN those of their joins, as batch mode does. The
 // first version of the planner keeps their domain, whose pairs take quadratic time if they come of an inequality.
 //
-// With throughDistinct, it also does so for a subquery that ends in DISTINCT, as that of NOT IN does. changed says that
-// some version would change the plan.
-func withDirectSemiJoins(n *Node, throughDistinct bool) (direct *Node, changed bool) {
+// With further, it also does so for a subquery that selects a sum or product, or that ends in DISTINCT, as that of
+// NOT IN does. changed says that some version would change the plan.
+func withDirectSemiJoins(n *Node, further bool) (direct *Node, changed bool) {
 	direct = rewrite(n, func(n *Node) *Node {
 		if without := withoutDomainJoin(n); without != n {
 			changed = true
 			return without
 		}
 		repeating := withoutDistinct(n)
-		without := withoutDomainJoin(repeating)
-		if changed = changed || without != repeating; without != repeating && throughDistinct {
+		without := withoutDomainBelow(repeating, func(e *expr.Expr) bool { return e.Deterministic() && onlyOverflows(e) })
+		if changed = changed || without != repeating; without != repeating && further {
 			return without
 		}
 		return n
