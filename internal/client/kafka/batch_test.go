@@ -27,13 +27,43 @@ func (d *wordDecoder) Rows(v *[]string, from, to int) { *v = slices.Clone(d.word
 
 func (d *wordDecoder) Reset() { d.words = d.words[:0] }
 
+// bulkWordDecoder finds out late that a message is not one word.
+type bulkWordDecoder struct {
+	wordDecoder
+	staged []string
+}
+
+func (d *bulkWordDecoder) Stage(m *RawMessage) bool {
+	if len(m.Value) > 0 {
+		d.staged = append(d.staged, string(m.Value))
+	}
+	return len(m.Value) > 0
+}
+
+func (d *bulkWordDecoder) AddStaged() (n int) {
+	for n < len(d.staged) && d.staged[n] != "bad" && !strings.Contains(d.staged[n], " ") {
+		n++
+	}
+	d.words, d.staged = append(d.words, d.staged[:n]...), nil
+	return n
+}
+
 func TestBatchesHaveEachRowOnceDespiteCrashes(t *testing.T) {
 	t.Parallel()
+	checkBatches(t, func() BatchDecoder[[]string] { return new(wordDecoder) })
+}
+
+func TestBatchesInBulkHaveEachRowOnceDespiteCrashes(t *testing.T) {
+	t.Parallel()
+	checkBatches(t, func() BatchDecoder[[]string] { return new(bulkWordDecoder) })
+}
+
+func checkBatches(t *testing.T, newDecoder func() BatchDecoder[[]string]) {
 	b, random := newBroker(t), rand.New(rand.NewPCG(1, 2))
 	topic, want := b.topic(1), texts("w", 120)
 	var values []string
 	for rest := want; len(rest) > 0; {
-		n := min(random.IntN(8), len(rest))
+		n := min([]int{1, random.IntN(8)}[random.IntN(2)], len(rest))
 		values, rest = append(values, strings.Join(rest[:n], " ")), rest[n:]
 		if n == 2 {
 			values = append(values, "bad")
@@ -42,7 +72,7 @@ func TestBatchesHaveEachRowOnceDespiteCrashes(t *testing.T) {
 	b.produce(topic, 0, values...)
 	source := func(maxRows int, skipBad bool) stream.Source[[]string] {
 		return ReadBatches(b.source(topic), BatchFormat[[]string]{
-			MaxRows: maxRows, SkipBad: skipBad, NewDecoder: func() BatchDecoder[[]string] { return new(wordDecoder) },
+			MaxRows: maxRows, SkipBad: skipBad, NewDecoder: newDecoder,
 		})
 	}
 	for _, maxRows := range []int{1, 2, 3, 7} {

@@ -18,7 +18,7 @@ import (
 const (
 	// Bounds of a fetch from one broker. A subtask holds up to three: two queued and one being read.
 	maxFetchBytes     = 2 << 20
-	maxPartitionBytes = 256 << 10
+	maxPartitionBytes = 1 << 20
 	fullQueue         = 2
 
 	// briefWait bounds a fetch that leaves out a paused partition, which may be resumed at any moment.

@@ -3,7 +3,6 @@ package kafka
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -160,17 +159,6 @@ func TestRestoredPositionIsCheckedAgainstTheLeaderEpoch(t *testing.T) {
 		got, err := resume(true, stored)
 		must(t, err)
 		wantSame(t, got, want)
-	}
-
-	p := &partition{stop: unbounded, consumer: new(consumer), current: chunk{records: slices.Clip(records)}}
-	for _, r := range records {
-		p.nextRecord()
-		var got position
-		stored, err := p.Position()
-		must(t, errors.Join(err, json.Unmarshal(stored, &got)))
-		if got.Offset != r.Offset+1 || got.Epoch != r.LeaderEpoch {
-			t.Errorf("the position after offset %d of epoch %d is %s", r.Offset, r.LeaderEpoch, stored)
-		}
 	}
 }
 

@@ -60,13 +60,13 @@ func TestARefillFailsWhereTombstonesMayBeGone(t *testing.T) {
 			kmsg.CreateTopicsRequestTopicConfig{Name: "cleanup.policy", Value: new("compact")},
 			kmsg.CreateTopicsRequestTopicConfig{Name: "delete.retention.ms", Value: &retention})
 		for _, key := range "abcdde" { // the first d leaves a gap, which is in a later fetch than a
-			value := make([]byte, maxPartitionBytes)
+			value := make([]byte, 1000)
 			_, _ = rand.Read(value) // it never fails
 			b.put(&kgo.Record{Topic: topic, Key: []byte{byte(key)}, Value: value})
 		}
 		fake.Compact()
 		config := b.source(topic)
-		config.Role = Upserts
+		config.Role, config.Cluster.ClientOptions = Upserts, []kgo.Opt{kgo.FetchMaxPartitionBytes(1000)}
 		result, err := connectortest.Read(inRefill{t}, Read(config, formats.Bytes()), 1, 0)
 		if fails {
 			wantError(t, err, "delete.retention.ms of 0s", "a deleted row could return")

@@ -163,6 +163,35 @@ func TestKafkaOffsetOptions(t *testing.T) {
 	check(trial+"scan.skip-lost-records=true", "NULL c")
 }
 
+// Values are decoded many at a time, and the odd ones among them alone.
+func TestRowsKeepTheKeyAndOffsetOfTheirRecord(t *testing.T) {
+	base, client := fakeTopics(t, "t")
+	var records []*kgo.Record
+	var want []string
+	for i := range 300 {
+		value, rows := fmt.Sprintf(`{"name":"n%d"}`, i), 1
+		switch i * i % 23 {
+		case 1:
+			value, rows = "["+value+","+value+"]", 2
+		case 2:
+			value, rows = value[:5], 0
+		case 3:
+			value = "\n" + value
+		}
+		records = append(records, &kgo.Record{Topic: "t", Key: fmt.Appendf(nil, `{"id":%d}`, -i), Value: []byte(value)})
+		want = append(want, slices.Repeat([]string{fmt.Sprintf("+I %d n%d %d", -i, i, i)}, rows)...)
+	}
+	if err := client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	columns := append(slices.Clone(connecttest.IDAndName), connecttest.MetaColumn("n", types.Of(types.BigInt), "offset"))
+	topic := connecttest.Table(columns, strings.Fields(base+"topic=t format=json json.ignore-parse-errors=true "+
+		"key.format=json key.fields=id value.fields-include=EXCEPT_KEY scan.startup.mode=earliest-offset")...)
+	if got := connecttest.Read(t, topic, topic.AllColumns()...); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestKafkaSinksCreateTheirTopic(t *testing.T) {
 	base, _ := fakeTopics(t, "other")
 	created := connecttest.Table(connecttest.IDAndName,
