@@ -65,7 +65,7 @@ func checkBatches(t *testing.T, newDecoder func() BatchDecoder[[]string]) {
 	for rest := want; len(rest) > 0; {
 		n := min([]int{1, random.IntN(8)}[random.IntN(2)], len(rest))
 		values, rest = append(values, strings.Join(rest[:n], " ")), rest[n:]
-		if n == 2 {
+		if n == 2 || len(values)%9 == 0 {
 			values = append(values, "bad")
 		}
 	}

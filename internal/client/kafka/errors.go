@@ -17,7 +17,10 @@ import (
 // that the broker has aborted although a checkpoint covers them.
 var ErrDataLoss = errors.New("data loss")
 
-var errNoTopic = errors.New("does not exist: create it or correct its name")
+var (
+	errNoTopic    = errors.New("does not exist: create it or correct its name")
+	errUnanswered = errors.New("the response lacks the partition")
+)
 
 const (
 	// requestTimeout bounds the client's own retries of one request.
@@ -28,6 +31,8 @@ const (
 	firstContact = 10 * time.Second
 	// topicDelay is how long a new topic may take to become known to all brokers.
 	topicDelay = 3 * time.Second
+	// warnAfterFailures requests in a row for a partition take longer than a leader election does.
+	warnAfterFailures = 15
 )
 
 func backoff(tries int) time.Duration { return retry.Delay(20*time.Millisecond, time.Second, tries) }

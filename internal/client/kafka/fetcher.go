@@ -117,13 +117,14 @@ func (f *fetcher) refused(w wanted, err error) error {
 		!isTransient(err) && !isAny(err, kerr.OffsetOutOfRange, kerr.FencedLeaderEpoch):
 		return fmt.Errorf("fetch %v at offset %d: %w", w.Partition, w.from.Offset, err)
 	default:
-		w.failures++
+		if w.failures++; w.failures == warnAfterFailures {
+			f.task.Log().Warn("a Kafka partition cannot be fetched, and is tried again", "partition", w.Partition,
+				"error", f.config.Cluster.explain(err))
+		}
 		w.reroute()
 	}
 	return nil
 }
-
-var errUnanswered = errors.New("the response lacks the partition")
 
 // verify asks a leader where the epochs of the last fetched records end in its log.
 func (f *fetcher) verify(ctx context.Context, all []wanted) error {
@@ -138,8 +139,9 @@ func (f *fetcher) verify(ctx context.Context, all []wanted) error {
 		}
 		request.Topics = append(request.Topics, t)
 	}
-	response, err := request.RequestWith(ctx, f.client.Broker(int(f.broker)))
-	if err != nil && !f.lacks(ctx, kmsg.OffsetForLeaderEpoch) {
+	broker := f.client.Broker(int(f.broker))
+	response, err := request.RequestWith(ctx, broker)
+	if err != nil && !lacks(ctx, broker, kmsg.OffsetForLeaderEpoch) {
 		return err
 	}
 	answers := map[Partition]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
@@ -167,14 +169,6 @@ func (f *fetcher) verify(ctx context.Context, all []wanted) error {
 		})
 	}
 	return nil
-}
-
-// lacks reports whether the broker says that it does not know a request, as some services that speak the protocol do.
-func (f *fetcher) lacks(ctx context.Context, key kmsg.Key) bool {
-	request := kmsg.NewPtrApiVersionsRequest()
-	response, err := request.RequestWith(ctx, f.client.Broker(int(f.broker)))
-	return err == nil && response.ErrorCode == 0 && !slices.ContainsFunc(response.ApiKeys,
-		func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
 }
 
 // fetchByName is a request of a version that needs no topic IDs.

@@ -194,7 +194,9 @@ func (s *sender) enroll(queues []*queue) (err error) {
 // newIdentity returns a producer ID, by which brokers know a repeated batch.
 func (s *sender) newIdentity() (identity, error) {
 	response, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(s.ctx, s.shared)
-	if err != nil {
+	if err != nil && lacks(s.ctx, s.shared, kmsg.InitProducerID) {
+		return identity{Producer: -1, Epoch: -1}, nil // none, so a retry may repeat records
+	} else if err != nil {
 		return identity{}, err
 	}
 	return identity{Producer: response.ProducerID, Epoch: response.ProducerEpoch}, kerr.ErrorForCode(response.ErrorCode)
@@ -248,7 +250,10 @@ func (s *sender) settle(q *queue, answer *kmsg.ProduceResponseTopicPartition, er
 		s.failWrite(q.topic.name, err)
 		return
 	}
-	q.failures++
+	if q.failures++; q.failures == warnAfterFailures {
+		s.task.Log().Warn("a Kafka partition cannot be written, and is tried again", "partition", q.partition(),
+			"error", s.config.Cluster.explain(err))
+	}
 	s.enlist(q, noLeader)
 }
 

@@ -225,7 +225,7 @@ func TestADamagedBatchIsAnErrorAfterTheSoundOnes(t *testing.T) {
 		damaged := l.batches[5][batchCRCEnd-4:]
 		damaged[g.IntN(len(damaged))] ^= 1 << g.IntN(8)
 		var err error
-		for range 2 {
+		for range 3 { // old messages and batches may take one each
 			var c chunk
 			c, err = u.unpack(0, Partition{}, at, l.fetch(g, at.Offset, 1<<30))
 			at = c.after

@@ -64,6 +64,15 @@ func protocolVersions() *kversion.Versions {
 	return versions
 }
 
+// lacks reports whether a broker says that it does not know a request, as some services that speak the protocol do.
+func lacks(ctx context.Context, broker kmsg.Requestor, key kmsg.Key) bool {
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.ClientSoftwareName, request.ClientSoftwareVersion = "flink-go", "0" // brokers refuse empty ones
+	response, err := request.RequestWith(ctx, broker)
+	return err == nil && response.ErrorCode == 0 && !slices.ContainsFunc(response.ApiKeys,
+		func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
+}
+
 // describeTopics returns the metadata of the named topics, or of all if names is nil. topicError checks an entry.
 func describeTopics(
 	ctx context.Context, c *kgo.Client, names []string,

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/flink-go/flink-go/formats"
 	harness "github.com/flink-go/flink-go/internal/client/connectortest"
@@ -116,6 +117,18 @@ func TestASinkNoticesThatItsTopicWasReplaced(t *testing.T) {
 	b.create(config.Topic, 1)
 	fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.UnknownTopicOrPartition})
 	wantError(t, a.failure(2, "b"), config.Topic, "deleted and created again")
+}
+
+func TestAtLeastOnceNeedsNoProducerIDs(t *testing.T) {
+	t.Parallel()
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.InitProducerID.Int16(), -1)
+	b := connectTo(t, Cluster{Brokers: startFake(t, kfake.MaxVersions(versions)).ListenAddrs()})
+	config := SinkConfig{Cluster: b.Cluster, Topic: b.topic(1)}
+	a := open(t, config, harness.Place{})
+	a.commit(1, "a")
+	a.commit(2, "b")
+	b.awaitValues(config.Topic, "a", "b")
 }
 
 type countingHook struct{ produced, batches atomic.Int64 }
