@@ -158,7 +158,8 @@ func showRecord(offset, millis int64, key, value []byte, headers []Header, a Rec
 }
 
 // referenceRead returns what franz-go finds in a response.
-func referenceRead(raw *kmsg.FetchResponseTopicPartition, from int64, level isolation) (all []string, _ int64, _ error) {
+func referenceRead(raw *kmsg.FetchResponseTopicPartition, from int64, level isolation) ([]string, int64, error) {
+	var all []string
 	options := kgo.ProcessFetchPartitionOpts{Offset: from, IsolationLevel: level.level()}
 	fetched, next := kgo.ProcessFetchPartition(options, raw, kgo.DefaultDecompressor(), nil)
 	for _, r := range fetched.Records {

@@ -26,7 +26,8 @@ const (
 // franz-go without an object and a callback for each record.
 //
 // The task appends to the queues of partitions. A queue that has batches is either in exactly one lane, or with the
-// goroutine of that lane. So a partition has one batch in flight, which is repeated unchanged until the broker accepts it.
+// goroutine of that lane. So a partition has one batch in flight, which is repeated unchanged until the broker accepts
+// it.
 type sender struct {
 	*producer
 	transaction identity // without an ID: at least once
@@ -268,7 +269,7 @@ func (t *sinkTopic) byKeyOrInTurn() func(*kgo.Record, int) int {
 				room = stickyBytes
 			}
 		}
-		room -= len(r.Value) + headerOverhead
+		room -= bytesSize(len(r.Value))
 		return current
 	}
 }
