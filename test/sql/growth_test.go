@@ -122,6 +122,10 @@ var hotConditions = []struct {
 	{"l.a * 16777216 = r.a * 16777216 OR l.b = r.b", func(l, r hotRow) bool {
 		return isSame(l.a, r.a) || isSame(l.b, r.b)
 	}, false},
+	// Each interval lies within all earlier ones.
+	{"l.s < r.s AND -l.d > -r.d AND ABS(l.a - r.a) * 2 < 9", func(l, r hotRow) bool {
+		return below(l.lo, r.lo) && near(l.a, r.a, 4)
+	}, false},
 	{"l.s >= r.upto", func(l, r hotRow) bool { return atMost(r.hi, l.lo) }, true},
 }
 
@@ -304,9 +308,10 @@ func TestTopOfSlidingWindows(t *testing.T) {
 // An edit drops the indexes and witnesses, and changes the rows of slices.
 func TestIndexesFollowEdits(t *testing.T) {
 	const slots = "(SELECT MAX(id) AS id, MAX(amount) AS amount FROM orders GROUP BY MOD(id, 75))"
+	const anti = "SELECT id, CAST(amount AS BIGINT) FROM " + slots + " x WHERE NOT EXISTS (SELECT 1 FROM " + slots +
+		" y WHERE y.id < x.id - 30 AND MOD(y.id, 3) <> MOD(x.id, 3))"
 	for i, query := range []string{
-		"SELECT id, CAST(amount AS BIGINT) FROM " + slots + " x WHERE NOT EXISTS (SELECT 1 FROM " + slots +
-			" y WHERE y.id > x.id + 30 AND MOD(y.id, 3) <> MOD(x.id, 3))",
+		anti, strings.ReplaceAll(anti, "75", "60"), // The second has too few rows for witnesses.
 		"SELECT x.id, CAST(y.amount AS BIGINT) FROM " + slots + " x JOIN " + slots + " y ON x.id IN (y.id + 1, y.id + 50)",
 		"SELECT id, CAST(amount AS BIGINT) FROM HOP(TABLE orders, DESCRIPTOR(ts), INTERVAL '2' SECOND, " +
 			"INTERVAL '90' SECOND) QUALIFY ROW_NUMBER() OVER (PARTITION BY window_start, window_end ORDER BY amount) <= 2",
@@ -346,6 +351,15 @@ func TestAFilterOnThePartitionMovesBelowOver(t *testing.T) {
 		}
 		isOther := func(row string) bool { return !strings.HasPrefix(row, "3 ") }
 		sameSomeRows(t, p.rows("bag"), slices.DeleteFunc(batchRows(t, query+"TRUE"), isOther))
+	}
+}
+
+func TestOverSaysWhichOrderItNeeds(t *testing.T) {
+	for window, want := range map[string]string{"PARTITION BY cust": "needs ORDER BY", "ORDER BY ts DESC": "ascending"} {
+		_, err := execute(t, phasedTables+"EXPLAIN SELECT SUM(id) OVER ("+window+") FROM orders")
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want an error with %q", window, err, want)
+		}
 	}
 }
 

@@ -33,11 +33,11 @@ func optimizeBatch(n *Node, costs Costs, filters *partitionFilters) (*Node, erro
 		finished:    map[*Node]*Node{}, scans: map[scanKey]*Source{},
 	}
 	if !o.rewrites {
-		return o.finish(filters.pushDown(rewrite(n, withoutDomainJoin)))
+		return o.finish(filters.pushedDown(rewrite(n, withoutDomainJoin)))
 	}
 	all := Range(0, len(n.Columns))
 	simplified := func(n *Node) *Node {
-		n = filters.pushDown(rewrite(rewrite(n, withoutDomainJoin), factorConditions))
+		n = filters.pushedDown(rewrite(rewrite(n, withoutDomainJoin), factorConditions))
 		return prune(rewrite(rewrite(n, dropEmptyBranches), dropRepeatedDistinct), all)
 	}
 	if !costs.Share {

@@ -32,12 +32,11 @@ func Optimize(
 	}
 	ordered, tied := ties.broken(n, version)
 	n, loose := ordered, tied && ordered == n
-	isEarlier := version >= sqlstate.FirstPlanner && version < sqlstate.TiesPlanner
-	filters := &partitionFilters{move: !isEarlier}
+	filters := &partitionFilters{Move: !precedesTies(version)}
 	if batch {
 		plan, err := optimizeBatch(n, costs, filters)
 		if err == nil {
-			plan.Versioned, plan.LooseTies = tied || filters.found, loose
+			plan.Versioned, plan.LooseTies = tied || filters.Found, loose
 		}
 		return plan, err
 	}
@@ -47,7 +46,7 @@ func Optimize(
 		released bool
 	}
 	attempts := []attempt{{n, false}, {n, true}}
-	direct, rewritten := withDirectSemiJoins(n, !isEarlier)
+	direct, rewritten := withDirectSemiJoins(n, !precedesTies(version))
 	switch {
 	case version == sqlstate.FirstPlanner && suits != nil:
 		slices.Reverse(attempts)
@@ -55,7 +54,7 @@ func Optimize(
 		attempts = append([]attempt{{direct, false}, {direct, true}}, attempts...)
 	}
 	if _, hasClock := FrozenCondition(n); inTime && hasClock {
-		timed := prune(withTemporalFilters(filters.pushDown(direct)), Range(0, len(n.Columns)))
+		timed := prune(withTemporalFilters(filters.pushedDown(direct)), Range(0, len(n.Columns)))
 		plan, err := deriver{differs: new(bool)}.derive(timed)
 		if err == nil && (suits == nil || suits(plan)) && (!plan.Volatile || canRetractExactly(plan)) {
 			plan.Versioned = true
@@ -67,9 +66,9 @@ func Optimize(
 	for i, a := range attempts {
 		differs := tied || rewritten || i > 0
 		d := deriver{released: a.released, differs: &differs}
-		plan, err := d.derive(prune(filters.pushDown(a.plan), Range(0, len(n.Columns))))
+		plan, err := d.derive(prune(filters.pushedDown(a.plan), Range(0, len(n.Columns))))
 		if err == nil && (suits == nil || suits(plan)) {
-			plan.Versioned, plan.LooseTies = differs || filters.found, loose
+			plan.Versioned, plan.LooseTies = differs || filters.Found, loose
 			return plan, nil
 		}
 		if !a.released && first == nil && fault == nil {

@@ -43,6 +43,7 @@ var storedNames = map[reflect.Type]string{
 	reflect.TypeFor[OneRow]():         "OneRow",
 	reflect.TypeFor[Over]():           "Over",
 	reflect.TypeFor[Partial]():        "Partial",
+	reflect.TypeFor[partitions]():     "partitions",
 	reflect.TypeFor[Predict]():        "Predict",
 	reflect.TypeFor[probe]():          "probe",
 	reflect.TypeFor[Project]():        "Project",

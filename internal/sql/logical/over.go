@@ -222,10 +222,6 @@ func (op Over) derive(n *Node, d deriver) error {
 	in := n.Inputs[0]
 	op.AtEnd = d.batch
 	op.Revised = !d.batch && len(op.Order) > 0 && (in.Updating || in.Columns[op.Order[0].Column].Clocks == nil)
-	if !d.batch && !op.Revised && len(op.Order) > 0 && op.Order[0].Descending {
-		return errors.New("OVER cannot be ordered by a time attribute descending in streaming mode: order it " +
-			"ascending, or for Top-N filter on ROW_NUMBER, as in WHERE row_number <= 10")
-	}
 	n.Op = op
 	if op.Revised {
 		n.Updating = true
@@ -237,9 +233,14 @@ func (op Over) derive(n *Node, d deriver) error {
 // deriveOrdered derives an Over that sees its rows in their order.
 func (op Over) deriveOrdered(n *Node, d deriver) error {
 	in := n.Inputs[0]
-	if len(op.Order) == 0 && !d.batch {
+	switch {
+	case d.batch:
+	case len(op.Order) == 0:
 		return errors.New("OVER needs ORDER BY in streaming mode: add one, which may be by any column, or join the " +
 			"result of GROUP BY for a value of the whole partition")
+	case op.Order[0].Descending:
+		return errors.New("OVER cannot be ordered by a time attribute descending in streaming mode: order it " +
+			"ascending, or for Top-N filter on ROW_NUMBER, as in WHERE row_number <= 10")
 	}
 	if err := d.orderedByTime(in, op.Order, "OVER"); err != nil || d.batch {
 		return err

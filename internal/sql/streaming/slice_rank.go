@@ -26,7 +26,7 @@ func RankSlices(n *logical.Node, op logical.Rank, w Windows) Keyed {
 	perWindow := o.create
 	o.State.What += " and slice"
 	o.create = func(k *keyed) logic {
-		// Both register their states, because a job declares those before it knows its checkpoint.
+		// Both states are registered, because a job declares its states before it knows its checkpoint.
 		windows, sliced := perWindow(k), newValue[rankedSlices](k, rankedSlicesState)
 		storesSlices, err := identity.StoresSlices(k.Op.Restored)
 		if k.err = errors.Join(k.err, err); !storesSlices {
