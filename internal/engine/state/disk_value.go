@@ -125,6 +125,9 @@ func (d *diskValue) weighStale(row uint32) {
 }
 
 func (d *diskValue) Get() any {
+	if d.empty && !d.has(d.scope.find(d.name)) { // a state that is hardly used takes no cells
+		return nil
+	}
 	if c := d.load(); c.flags&isThere != 0 {
 		return d.layout.Box(d.value(c))
 	}

@@ -340,7 +340,7 @@ func (t *Table) Visit(from Cursor, n int, each func(group int, key, value []byte
 const bytesPerRead = 2 << 10
 
 // Each calls each once for every entry, until it returns false. each may modify the entries that it has seen. It goes
-// by the index until that has cost as much as a scan of the log, so a caller that stops early pays only for what it saw.
+// by the index until that has cost as much as a scan of the log, so a caller that stops early pays for little more.
 func (t *Table) Each(each func(group int, key, value []byte) bool) error {
 	next, done, err := t.Visit(Cursor{}, int(t.log.total/bytesPerRead), each)
 	if done || err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// keyFilter is a Bloom filter of a fixed size, with all bits of a key in one word. Pebble's own filters are read through
-// the block cache, which is too small for them just when keys overflow. The nil filter may have every key.
+// keyFilter is a Bloom filter of a fixed size, with all bits of a key in one word. Pebble's own filters are read
+// through the block cache, which is too small for them just when keys overflow. A nil filter may have any key.
 type keyFilter []uint64
 
 func newKeyFilter(bytes int64) keyFilter { return make(keyFilter, max(bytes/8, 1)) }

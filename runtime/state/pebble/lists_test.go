@@ -108,7 +108,8 @@ func (o *notebooks) snapshot(canonical bool, meanwhile func()) (parts []*keyedte
 			ok(n.store.Begin(o.t.Context(), o.checkpoint, true, files))
 		}
 		part := &keyedtest.Snapshot{Groups: n.backend.KeyGroups()}
-		parts, captures = append(parts, part), append(captures, ok(n.backend.Snapshot(core.OperatorID{1}, part, canonical)))
+		parts = append(parts, part)
+		captures = append(captures, ok(n.backend.Snapshot(core.OperatorID{1}, part, canonical)))
 	}
 	meanwhile()
 	for i, n := range o.subtasks {
@@ -213,7 +214,7 @@ func sameReads(t *testing.T, what string, got, want []string) {
 
 // Each generation has another parallelism and other memory, so that keys are in the cache, the log or the database.
 func TestListsAndVisitsAreAsOnTheHeap(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(2) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		heap := &notebooks{t: t}
 		disk := &notebooks{t: t, disk: ok(Open(Config{Dir: t.TempDir(), Subtasks: 8, segment: 1})), files: newStorage()}

@@ -208,9 +208,14 @@ func (s *Store) Find(key, dst []byte) (value []byte, at keyed.Place, ok bool, er
 			return value, keyed.Place(place), ok, err
 		}
 	}
-	value, ok, err = s.get(key, dst)
-	return value, 0, ok, err
+	if value, ok, err = s.get(key, dst); ok {
+		at = inOverflow
+	}
+	return value, at, ok, err
 }
+
+// inOverflow is the Place of a key in the database. It saves a read there when the key is written.
+const inOverflow = ^keyed.Place(0)
 
 // Replace implements keyed.Hashed.
 func (s *Store) Replace(key, value []byte, at keyed.Place) (keyed.Place, error) {
@@ -223,15 +228,23 @@ func (s *Store) Replace(key, value []byte, at keyed.Place) (keyed.Place, error) 
 	}
 	group, rest := t.split(key)
 	place := hashlog.Place(at)
-	if place == 0 && s.mayOverflow(t, key) {
-		var ok bool
-		var err error
-		if s.scratch, ok, err = s.get(key, s.scratch[:0]); err != nil {
-			return 0, err
-		}
-		if ok { // a key stays in the database until it is deleted, so that it is never in both places
-			return 0, s.set(key, value)
-		}
+	// A key stays in the database until it is deleted, so that it is never in both places.
+	var stays bool
+	var err error
+	switch {
+	case at == inOverflow: // the hint may be stale
+		var inLog bool
+		s.scratch, place, inLog, err = t.Get(group, rest, s.scratch[:0])
+		stays = !inLog
+	case at == 0 && s.mayOverflow(t, key):
+		s.scratch, stays, err = s.get(key, s.scratch[:0])
+	}
+	if err != nil {
+		return 0, err
+	}
+	if stays {
+		s.overflows(t, key)
+		return inOverflow, s.set(key, value)
 	}
 	if s.tables.log.Fits(rest, value) {
 		place, ok, err := t.Set(group, rest, value, place)
@@ -245,7 +258,7 @@ func (s *Store) Replace(key, value []byte, at keyed.Place) (keyed.Place, error) 
 		return 0, s.logFailed(err)
 	}
 	s.overflows(t, key)
-	return 0, s.set(key, value)
+	return inOverflow, s.set(key, value)
 }
 
 // Remove implements keyed.Hashed.
