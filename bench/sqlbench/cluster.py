@@ -1,0 +1,348 @@
+"""The actions `cluster` and `curve`: queries run on a JobManager and two TaskManagers, with state on disk."""
+
+import argparse
+import contextlib
+import dataclasses
+import json
+import math
+import os
+import re
+import shutil
+import signal
+import statistics
+import subprocess
+import sys
+import time
+import urllib.error
+import urllib.request
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import sqlbench
+from sqlbench import Failed
+
+TASK_MANAGERS = 2
+MIB = 1 << 20
+LEAST_MEMORY = 8  # MiB; flink-go uses no less
+AMPLE_MEMORY = 1024
+STATE_BY_MEMORY = [0.25, 1, 2, 5, 10]
+PATIENCE = 600  # seconds for a cluster to start, and for a job to checkpoint or recover
+
+
+@dataclasses.dataclass
+class Run:
+    """The figures of a job. Sizes are in MiB."""
+
+    wall: float
+    cpu: float
+    rss: float  # the peak of all TaskManagers together
+    checkpoints: int
+    state: float  # the largest checkpoint
+    uploaded: float  # by the mean checkpoint
+    exchanged: int  # records that its tasks have received
+    recovery: float | None  # seconds
+    restored: float | None
+
+
+def family(pids: list[int]) -> dict[int, list[str]]:
+    """Returns the fields after the name in /proc/PID/stat, for some processes and their descendants."""
+    stats = {}
+    for path in Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):  # it has ended
+            stats[int(path.parent.name)] = path.read_text().rpartition(")")[2].split()
+    members = [pid for pid in pids if pid in stats]
+    for member in members:
+        members += [pid for pid, fields in stats.items() if int(fields[1]) == member]
+    return {pid: stats[pid] for pid in members}
+
+
+class Cluster(sqlbench.ScriptEngine):
+    """Local processes, of which a subclass gives the commands."""
+
+    name: str
+
+    def __init__(self, suite: Any, args: argparse.Namespace, data: Path, memory: int, port: int):
+        super().__init__(suite, args, data)
+        self.home, self.port = args.work / f"cluster-{self.name}", port
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.fail_after = 0  # exchanged records; 0 means that the next job keeps its TaskManagers
+        self.settings = {
+            "jobmanager.rpc.address": "127.0.0.1", "jobmanager.bind-host": "127.0.0.1", "jobmanager.rpc.port": port + 1,
+            "rest.address": "127.0.0.1", "rest.bind-address": "127.0.0.1", "rest.port": port, "rest.bind-port": port,
+            "taskmanager.host": "127.0.0.1", "taskmanager.bind-host": "127.0.0.1",
+            "taskmanager.numberOfTaskSlots": -(-args.parallelism // TASK_MANAGERS),
+            "taskmanager.memory.managed.size": f"{memory}m",
+            "taskmanager.memory.process.size": f"{memory + 1600}m",
+            "heartbeat.interval": "1 s",
+            "restart-strategy.type": "fixed-delay",
+            "restart-strategy.fixed-delay.attempts": 30,
+            "restart-strategy.fixed-delay.delay": "200 ms",
+        }
+
+    def configure(self, directory: Path) -> None:
+        (directory / "config.yaml").write_text("".join(f"{key}: {value}\n" for key, value in self.settings.items()))
+
+    def daemon_command(self, role: str) -> list[str | Path]:
+        raise NotImplementedError
+
+    def submit_command(self, script: Path) -> list[str | Path]:
+        raise NotImplementedError
+
+    def __enter__(self) -> "Cluster":
+        shutil.rmtree(self.home, ignore_errors=True)
+        (self.home / "conf").mkdir(parents=True)
+        self.configure(self.home / "conf")
+        with contextlib.ExitStack() as on_failure:
+            on_failure.callback(self.close)
+            for name in "jobmanager", *self.task_managers():
+                self.start(name)
+            self.wait("the start", self.is_up)
+            on_failure.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        for name in list(self.processes):
+            self.kill(name)
+
+    def task_managers(self) -> list[str]:
+        return [f"taskmanager-{n + 1}" for n in range(TASK_MANAGERS)]
+
+    def environment(self) -> dict[str, str]:
+        return {**os.environ, "FLINK_CONF_DIR": str(self.home / "conf"), "FLINK_LOG_DIR": str(self.home),
+                "FLINK_PID_DIR": str(self.home)}
+
+    def start(self, name: str) -> None:
+        (self.home / name).mkdir()
+        command = [*self.daemon_command(name.partition("-")[0]), "-D", f"io.tmp.dirs={self.home / name}"]
+        with open(self.home / f"{name}.log", "a") as log:
+            self.processes[name] = subprocess.Popen(command, env=self.environment(), stdin=subprocess.DEVNULL,
+                                                    stdout=log, stderr=log)
+
+    def kill(self, name: str) -> None:
+        """Ends a daemon and its workers, and deletes their local files."""
+        process = self.processes.pop(name)
+        for pid in family([process.pid]) if process.poll() is None else ():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        process.wait()
+        shutil.rmtree(self.home / name, ignore_errors=True)
+
+    def rest(self, path: str, method: str = "GET") -> Any:
+        request = urllib.request.Request(f"http://127.0.0.1:{self.port}{path}", b"{}" if method == "POST" else None,
+                                         {"Content-Type": "application/json"}, method=method)
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as answer:
+            return json.load(answer)
+
+    def is_up(self) -> bool:
+        with contextlib.suppress(OSError):
+            return bool(self.rest("/overview")["taskmanagers"] == TASK_MANAGERS)
+        return False
+
+    def wait(self, what: str, is_done: Callable[[], bool], pause: float = 0.1, patience: float = PATIENCE) -> None:
+        deadline = time.monotonic() + patience
+        while not is_done():
+            if ended := [name for name, process in self.processes.items() if process.poll() is not None]:
+                sys.exit(f"{ended[0]} has ended during {what}; see {self.home}")
+            if time.monotonic() > deadline:
+                sys.exit(f"{what} takes more than {patience} s; see {self.home}")
+            time.sleep(pause)
+
+    def cpu_seconds(self) -> float:
+        """Includes the workers that have ended."""
+        stats = family([process.pid for process in self.processes.values()])
+        return sum(int(ticks) for fields in stats.values() for ticks in fields[11:15]) / os.sysconf("SC_CLK_TCK")
+
+    def rss(self) -> float:
+        stats = family([self.processes[name].pid for name in self.task_managers()])
+        return sum(int(fields[21]) for fields in stats.values()) * os.sysconf("SC_PAGE_SIZE") / MIB
+
+    def submit(self, script: Path) -> str:
+        """Returns the REST path of the job."""
+        done = subprocess.run(self.submit_command(script), env=self.environment(), stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True)
+        output = " ".join((done.stderr + done.stdout).split())
+        ids = re.findall(r"\b[0-9a-f]{32}\b", output)
+        if done.returncode or not ids:
+            raise Failed(f"{self.name} has not submitted a job: {output[-300:]}")
+        return f"/jobs/{ids[-1]}"
+
+    def has_ended(self, job: str) -> bool:
+        return self.rest(f"{job}/status")["status"] in ("FINISHED", "FAILED", "CANCELED")
+
+    def exchanged(self, job: str) -> int:
+        return sum(vertex["metrics"]["read-records"] for vertex in self.rest(job)["vertices"])
+
+    def recover(self, job: str) -> tuple[float | None, float | None]:
+        """Replaces a TaskManager after a checkpoint. Returns the seconds until all tasks run again, and the MiB that
+        they have restored, unless the job ends too early."""
+        def checkpoints() -> Any:
+            return self.rest(f"{job}/checkpoints")
+
+        def runs_again() -> bool:
+            return checkpoints()["counts"]["restored"] > 0 and all(
+                vertex["tasks"]["RUNNING"] + vertex["tasks"]["FINISHED"] == vertex["parallelism"]
+                for vertex in self.rest(job)["vertices"])
+
+        self.wait("the job", lambda: self.has_ended(job) or self.exchanged(job) >= self.fail_after, 0.5, math.inf)
+        earlier = checkpoints()["counts"]["completed"]
+        with contextlib.suppress(urllib.error.HTTPError):  # the job has ended, or a periodic checkpoint comes first
+            self.rest(f"{job}/checkpoints", "POST")
+        self.wait("a checkpoint", lambda: self.has_ended(job) or checkpoints()["counts"]["completed"] > earlier)
+        if self.has_ended(job):
+            return None, None
+        restored, victim = checkpoints()["latest"]["completed"]["state_size"] / MIB, self.task_managers()[0]
+        start = time.monotonic()
+        self.kill(victim)
+        self.start(victim)
+        self.wait("the recovery", lambda: self.has_ended(job) or runs_again())
+        seconds = time.monotonic() - start
+        self.wait("the new TaskManager", self.is_up)
+        return (seconds, restored) if checkpoints()["counts"]["restored"] else (None, None)
+
+    def execute(self, script: Path) -> Run:
+        cpu, samples = self.cpu_seconds(), []
+        job = self.submit(script)
+        recovery = self.recover(job) if self.fail_after else (None, None)
+
+        def sample() -> bool:
+            samples.append(self.rss())
+            return self.has_ended(job)
+
+        self.wait("the job", sample, pause=1, patience=math.inf)
+        cpu = self.cpu_seconds() - cpu
+        self.wait("the job's details", lambda: self.rest(job)["end-time"] > 0)  # Flink caches them
+        details, checkpoints = self.rest(job), self.rest(f"{job}/checkpoints")
+        if details["state"] != "FINISHED" or checkpoints["counts"]["restored"] and not self.fail_after:
+            raise Failed(f"the job of {self.name} has failed or restarted; see {self.home}")
+        sizes = checkpoints["summary"]
+        return Run(details["duration"] / 1000, cpu, max(samples), checkpoints["counts"]["completed"],
+                   sizes["state_size"]["max"] / MIB, sizes["checkpointed_size"]["avg"] / MIB, self.exchanged(job),
+                   *recovery)
+
+    def measure(self, query: str) -> Run:
+        """Times a query, after a run on little data that loads and compiles the code."""
+        data, self.data = self.data, sqlbench.generate(self.suite, self.args, self.suite.check_size, False)
+        try:
+            for _ in range(self.args.warmup):
+                self.time(query)
+        finally:
+            self.data = data
+        return self.time(query)
+
+    def check_recovery(self, query: str, measured: Run) -> Run:
+        """Checks the results of a run that loses a TaskManager halfway, unless the query exchanges no records."""
+        self.fail_after = measured.exchanged // 2
+        try:
+            return self.check_with_duckdb(query)[0]
+        finally:
+            self.fail_after = 0
+
+
+class FlinkGoCluster(Cluster):
+    name = "flink-go"
+
+    def daemon_command(self, role: str) -> list[str | Path]:
+        return [os.environ.get("FLINK_GO", "flink-go"), role]
+
+    def submit_command(self, script: Path) -> list[str | Path]:
+        return [*self.daemon_command("sql"), "-m", f"127.0.0.1:{self.port}", "-d", "-f", script]
+
+
+class FlinkCluster(Cluster):
+    name = "flink"
+
+    def configure(self, directory: Path) -> None:
+        for path in sqlbench.flink_home().glob("conf/log4j*"):
+            shutil.copy(path, directory)
+        self.settings = {
+            **self.suite.flink, **self.settings,
+            "env.java.opts.all": " ".join(sqlbench.java_options()),
+            "jobmanager.memory.process.size": "1600m",
+            "pipeline.object-reuse": "true",
+            "web.refresh-interval": "100 ms",
+            "metrics.fetcher.update-interval": "1 s",
+            **dict(pair.split("=", 1) for pair in self.args.set),
+        }
+        super().configure(directory)
+
+    def daemon_command(self, role: str) -> list[str | Path]:
+        return [sqlbench.flink_home() / f"bin/{role}.sh", "start-foreground"]
+
+    def submit_command(self, script: Path) -> list[str | Path]:
+        return sqlbench.flink_runner({**self.settings, "execution.target": "remote", "script": script},
+                                     "-XX:TieredStopAtLevel=1", f"-Djava.io.tmpdir={self.home}")
+
+
+CLUSTERS = {cluster.name: cluster for cluster in (FlinkCluster, FlinkGoCluster)}
+HEADINGS = (f"{'wall s':>8}{'CPU s':>8}{'events/s':>10}{'RSS MiB':>9}{'checkpoints':>13}{'largest MiB':>13}"
+            f"{'upload MiB':>12}{'recovery s':>12}{'of MiB':>8}")
+
+
+def columns(size: float, timed: Run, checked: Run) -> str:
+    recovery = f"{'-':>12}{'-':>8}" if checked.recovery is None else f"{checked.recovery:12.1f}{checked.restored:8.0f}"
+    return (f"{timed.wall:8.1f}{timed.cpu:8.1f}{size / timed.wall:10.0f}{timed.rss:9.0f}{timed.checkpoints:13}"
+            f"{timed.state:13.1f}{timed.uploaded:12.1f}{recovery}")
+
+
+@contextlib.contextmanager
+def reporting(query: str, failures: set[str]) -> Iterator[None]:
+    try:
+        yield
+    except Failed as e:
+        failures.add(query)
+        print(f"{query:6}FAILED: {e}", flush=True)
+
+
+def compare(suite: Any, args: argparse.Namespace, data: Path, queries: list[str]) -> set[str]:
+    """Measures Flink and flink-go in turns, or only Flink if that is the engine. Returns the queries that failed."""
+    failures: set[str] = set()
+    timed, ratios = {}, {}
+    with contextlib.ExitStack() as stack:
+        clusters = [stack.enter_context(CLUSTERS[name](suite, args, data, args.memory, args.port + 2 * i))
+                    for i, name in enumerate(dict.fromkeys(["flink", args.engine]))]
+        for query in queries:  # all before the first kill, after which a JVM is cold
+            with reporting(query, failures):
+                timed[query] = [cluster.measure(query) for cluster in clusters]
+                print(f"# {query}, not yet checked: CPU s", *(f"{run.cpu:.1f}" for run in timed[query]), flush=True)
+        print(f"{'query':6}{'engine':9}{HEADINGS}  CPU ratio")
+        for query, runs in timed.items():
+            with reporting(query, failures):
+                checked = [cluster.check_recovery(query, run) for cluster, run in zip(clusters, runs)]
+                ratios[query] = runs[0].cpu / runs[-1].cpu
+                for cluster, run, check in zip(clusters, runs, checked):
+                    print(f"{query:6}{cluster.name:9}{columns(args.size, run, check)}{runs[0].cpu / run.cpu:11.1f}",
+                          flush=True)
+    if ratios:
+        weakest = ", ".join(f"{query} {ratios[query]:.1f}" for query in sorted(ratios, key=lambda q: ratios[q])[:3])
+        print(f"CPU ratio: geometric mean {statistics.geometric_mean(ratios.values()):.1f}; weakest {weakest}")
+    return failures
+
+
+def curve(suite: Any, args: argparse.Namespace, data: Path, queries: list[str]) -> set[str]:
+    """Measures one engine with ever less memory for the same input. Returns the queries that failed."""
+    failures: set[str] = set()
+    start = CLUSTERS[args.engine]
+    print(f"{'query':6}{'memory MiB':>11}{'state/memory':>14}{HEADINGS}")
+    for query in queries:
+        with reporting(query, failures):
+            with start(suite, argparse.Namespace(**{**vars(args), "interval": 1}), data, AMPLE_MEMORY, args.port) as c:
+                state = c.time(query).state / TASK_MANAGERS
+            for memory in dict.fromkeys(max(round(state / ratio), LEAST_MEMORY) for ratio in STATE_BY_MEMORY):
+                with start(suite, args, data, memory, args.port) as cluster:
+                    run = cluster.measure(query)
+                    figures = columns(args.size, run, cluster.check_recovery(query, run))
+                print(f"{query:6}{memory:11}{state / memory:14.1f}{figures}", flush=True)
+    return failures
+
+
+def main(suite: Any, args: argparse.Namespace) -> None:
+    data = sqlbench.generate(suite, args, args.size, True)
+    print(f"# {suite.name}, size {args.size:.10g}, {args.format}, parallelism {args.parallelism} on {TASK_MANAGERS} "
+          f"TaskManagers, a checkpoint every {args.interval} s"
+          + f", {args.memory} MiB for state on each" * (args.action == "cluster"), flush=True)
+    action = compare if args.action == "cluster" else curve
+    sys.exit(bool(action(suite, args, data, args.queries or suite.queries())))
