@@ -105,8 +105,9 @@ def hop_top(order: str) -> Shape:
     rows = "(SELECT * FROM HOP(TABLE t, DESCRIPTOR(ts), INTERVAL '1' MINUTE, INTERVAL '{x}' HOUR))"
     best = f"t QUALIFY ROW_NUMBER() OVER (PARTITION BY k10, epoch_ms(ts) // 60000 ORDER BY {order}) <= 3"
     each = f"(SELECT *, epoch_ms(ts) // 60000 + unnest(range(60 * {{x}})) AS w FROM (SELECT * FROM {best}))"
-    return Shape(top(rows, "id, rn", f"ROW_NUMBER() OVER (PARTITION BY window_start, window_end, k10 ORDER BY {order})", 3),
-                 top(each, "id, rn", f"ROW_NUMBER() OVER (PARTITION BY w, k10 ORDER BY {order})", 3),
+    rank = f"ROW_NUMBER() OVER (PARTITION BY @, k10 ORDER BY {order})"
+    return Shape(top(rows, "id, rn", rank.replace("@", "window_start, window_end"), 3),
+                 top(each, "id, rn", rank.replace("@", "w"), 3),
                  minutes=120, longer=True)
 
 

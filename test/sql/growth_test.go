@@ -110,7 +110,9 @@ var hotConditions = []struct {
 	{"l.a IN (r.a, r.b) AND l.s < r.s", func(l, r hotRow) bool {
 		return (isSame(l.a, r.a) || isSame(l.a, r.b)) && below(l.lo, r.lo)
 	}, false},
-	{"l.a / 140 <> r.a / 149", func(l, r hotRow) bool { return l.a != null && r.a != null && l.a/140 != r.a/149 }, true},
+	{"l.a / 140 <> r.a / 149", func(l, r hotRow) bool {
+		return l.a != null && r.a != null && l.a/140 != r.a/149
+	}, true},
 	{"ABS(l.x - r.x) <= 2 OR l.a IS NOT DISTINCT FROM r.b", func(l, r hotRow) bool {
 		return near(l.lo, r.lo, 2) || l.a == r.b
 	}, false},
@@ -158,7 +160,8 @@ func TestIndexedJoins(t *testing.T) {
 					got, tables := runHot(t, i*len(kinds)+k, kind.updates, backend, query)
 					var want []string
 					for _, l := range tables[0] {
-						partners := slices.DeleteFunc(slices.Clone(tables[1]), func(r hotRow) bool { return !c.holds(l, r) })
+						isOther := func(r hotRow) bool { return !c.holds(l, r) }
+						partners := slices.DeleteFunc(slices.Clone(tables[1]), isOther)
 						for i := 0; i < len(partners) && pairs; i++ {
 							want = append(want, bagRow(l.id, partners[i].id))
 						}
@@ -282,7 +285,7 @@ func TestTopOfSlidingWindows(t *testing.T) {
 		// Of tied rows the earlier one wins, except that deduplication keeps the latest.
 		order, compare := "v", func(a, b int) int { return cmp.Compare(c.rows[a].value, c.rows[b].value) }
 		if seed%3 == 1 {
-			order, compare = "ts DESC", func(a, b int) int { return cmp.Or(cmp.Compare(c.rows[b].at, c.rows[a].at), b-a) }
+			order, compare = "ts DESC", func(a, b int) int { return cmp.Or(int(c.rows[b].at-c.rows[a].at), b-a) }
 		}
 		script := fmt.Sprintf(`SET 'table.local-time-zone' = '%s';
 			CREATE TABLE t (id INT, k INT, v INT, ms BIGINT, ts AS TO_TIMESTAMP_LTZ(ms, 3),
@@ -312,9 +315,11 @@ func TestIndexesFollowEdits(t *testing.T) {
 		" y WHERE y.id < x.id - 30 AND MOD(y.id, 3) <> MOD(x.id, 3))"
 	for i, query := range []string{
 		anti, strings.ReplaceAll(anti, "75", "60"), // The second has too few rows for witnesses.
-		"SELECT x.id, CAST(y.amount AS BIGINT) FROM " + slots + " x JOIN " + slots + " y ON x.id IN (y.id + 1, y.id + 50)",
+		"SELECT x.id, CAST(y.amount AS BIGINT) FROM " + slots + " x JOIN " + slots +
+			" y ON x.id IN (y.id + 1, y.id + 50)",
 		"SELECT id, CAST(amount AS BIGINT) FROM HOP(TABLE orders, DESCRIPTOR(ts), INTERVAL '2' SECOND, " +
-			"INTERVAL '90' SECOND) QUALIFY ROW_NUMBER() OVER (PARTITION BY window_start, window_end ORDER BY amount) <= 2",
+			"INTERVAL '90' SECOND) " +
+			"QUALIFY ROW_NUMBER() OVER (PARTITION BY window_start, window_end ORDER BY amount) <= 2",
 	} {
 		p, insert := newPhased(t), "INSERT INTO bag (k, a) "+query
 		must(t, p.run(insert, 2, backendsOf(i)[0], false))
@@ -327,9 +332,10 @@ func TestIndexesFollowEdits(t *testing.T) {
 
 func TestAFilterOnThePartitionMovesBelowOver(t *testing.T) {
 	const (
-		sums = "SELECT * FROM (SELECT cust, id, SUM(amount) OVER (PARTITION BY cust ORDER BY ts) AS n FROM orders) WHERE "
-		top  = "SELECT * FROM (SELECT cust, id, ROW_NUMBER() OVER (PARTITION BY cust ORDER BY amount) AS n FROM orders) " +
-			"WHERE n <= 2 AND "
+		sums = "SELECT * FROM (SELECT cust, id, SUM(amount) OVER (PARTITION BY cust ORDER BY ts) AS n FROM orders) " +
+			"WHERE "
+		top = "SELECT * FROM (SELECT cust, id, ROW_NUMBER() OVER (PARTITION BY cust ORDER BY amount) AS n " +
+			"FROM orders) WHERE n <= 2 AND "
 	)
 	for script, want := range map[string]bool{
 		"EXPLAIN " + sums + "MOD(cust, 4) = 3":                                   true,

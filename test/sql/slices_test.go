@@ -90,16 +90,16 @@ func (c *slidingCase) isWindow(start, end int64) bool {
 	return (start-c.offset)%c.step == 0 && end-start == c.size
 }
 
-type slidingWindow struct{ key, start, end int64 }
+type keyedWindow struct{ key, start, end int64 }
 
-func (w slidingWindow) bounds() string {
+func (w keyedWindow) bounds() string {
 	format := func(at int64) string { return time.Unix(60*at, 0).UTC().Format(time.DateTime + ".000") }
 	return format(w.start) + " " + format(w.end)
 }
 
 // windows adds the number of each row to each of its windows that the clocks will show again after the watermark.
-func (c *slidingCase) windows() map[slidingWindow][]int {
-	rows, watermark := map[slidingWindow][]int{}, c.rows[0].at-c.delay
+func (c *slidingCase) windows() map[keyedWindow][]int {
+	rows, watermark := map[keyedWindow][]int{}, c.rows[0].at-c.delay
 	for i, r := range c.rows {
 		earliest := c.local(watermark)
 		for later := range int64(61) {
@@ -108,7 +108,7 @@ func (c *slidingCase) windows() map[slidingWindow][]int {
 		at := c.local(r.at)
 		for start := at - c.size; start <= at; start++ {
 			for end := max(at, earliest) + 1; end <= start+c.size; end++ {
-				if w := (slidingWindow{r.key, start, end}); c.isWindow(start, end) {
+				if w := (keyedWindow{r.key, start, end}); c.isWindow(start, end) {
 					rows[w] = append(rows[w], i)
 				}
 			}

@@ -119,7 +119,8 @@ func withDirectSemiJoins(n *Node, further bool) (direct *Node, changed bool) {
 			return without
 		}
 		repeating := withoutDistinct(n)
-		without := withoutDomainBelow(repeating, func(e *expr.Expr) bool { return e.Deterministic() && onlyOverflows(e) })
+		canMove := func(e *expr.Expr) bool { return e.Deterministic() && onlyOverflows(e) }
+		without := withoutDomainBelow(repeating, canMove)
 		if changed = changed || without != repeating; without != repeating && further {
 			return without
 		}

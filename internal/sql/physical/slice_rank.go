@@ -74,5 +74,6 @@ func slicesInPlaceOf(function *logical.Node, op logical.Window) *logical.Node {
 }
 
 func fromSlices(name string, w logical.Window) string {
-	return fmt.Sprintf("%s, from slices to %s size %s step %s", name, w.Kind, logical.Span(w.Size), logical.Span(w.Step))
+	size, step := logical.Span(w.Size), logical.Span(w.Step)
+	return fmt.Sprintf("%s, from slices to %s size %s step %s", name, w.Kind, size, step)
 }

@@ -201,8 +201,8 @@ func (x *alternativeIndex) search(rows entryList, input int, row string) []span 
 		for layer, prefix := range p.layers(rows) {
 			from := rows.Search(func(e entry) bool {
 				side := comparePrefix(e, prefix)
-				return side > 0 ||
-					side == 0 && (p.low == "" || layer == lastLayer || isAbove(highOf(e), p.low, bounds[1-input].Strict))
+				return side > 0 || side == 0 &&
+					(p.low == "" || layer == lastLayer || isAbove(highOf(e), p.low, bounds[1-input].Strict))
 			})
 			to := rows.Search(func(e entry) bool {
 				side := comparePrefix(e, prefix)

@@ -15,8 +15,8 @@ import (
 // occurrences is what a join knows of the rows of one input that are equal.
 type occurrences struct {
 	Count int64
-	// Partners is the number of distinct rows of the other input. With a decisive index or witnesses, any positive number
-	// stands for some.
+	// Partners is the number of distinct rows of the other input. With a decisive index or witnesses, any positive
+	// number stands for some.
 	Partners int64
 	// Expires is the watermark from which no partner can arrive. Where there is none, it is operator.MaxWatermark or,
 	// with a time to live, the processing time of the row.

@@ -89,8 +89,8 @@ type rankedSlices struct {
 	// Waiting has the best rows of each slice, until its first window is emitted. At is the end of that window.
 	Waiting     []entry
 	WaitingTree *entryTree
-	// Current has the rows that have been in a window, by rank. At is the end of their last one. A row that has left its
-	// windows stays until it is in the way, or until the list has doubled since it had Swept rows.
+	// Current has the rows that have been in a window, by rank. At is the end of their last one. A row that has left
+	// its windows stays until it is in the way, or until the list has doubled since it had Swept rows.
 	Current     []entry
 	CurrentTree *entryTree
 	Swept       int
@@ -132,7 +132,8 @@ func (r *sliceRank) row(_ int, in *keyedRow) {
 		arrival = ^arrival
 	}
 	key, _ := r.keyOf(row)
-	r.buf = binary.BigEndian.AppendUint64(append(binary.BigEndian.AppendUint64(r.buf[:0], uint64(last)), key...), arrival)
+	r.buf = binary.BigEndian.AppendUint64(r.buf[:0], uint64(last))
+	r.buf = binary.BigEndian.AppendUint64(append(r.buf, key...), arrival)
 	waiting, _ := r.lists(s)
 	r.keepIfBest(waiting, first, row)
 	if !isNew && first < s.Next {
