@@ -263,6 +263,7 @@ class FlinkCluster(Cluster):
             "env.java.opts.all": " ".join(sqlbench.java_options()),
             "jobmanager.memory.process.size": "1600m",
             "pipeline.object-reuse": "true",
+            "resourcemanager.standalone.start-up-time": "30 d",  # a restarted job waits for the new TaskManager
             "web.refresh-interval": "100 ms",
             "metrics.fetcher.update-interval": "1 s",
             **dict(pair.split("=", 1) for pair in self.args.set),
