@@ -398,6 +398,7 @@ func TestQuadraticShapesWarn(t *testing.T) {
 
 		"SELECT COUNT(*)" + hop + "GROUP BY window_start, window_end":          "",
 		"SELECT id" + hop + top + "amount) = 1":                                "",
+		"SELECT id" + hop + top + "amount) = 1 AND MINUTE(window_end) = 0":     "",
 		"SELECT id" + hop + top + "TIMESTAMPDIFF(SECOND, ts, window_end)) = 1": "up to 3600 windows",
 
 		pattern + "DEFINE B AS B.id > A.id)":                                 "",

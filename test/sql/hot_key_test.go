@@ -128,7 +128,7 @@ func TestExpiryFreesTheNodesOfHotKeys(t *testing.T) {
 		"SELECT MIN(v), LAST_VALUE(v)" + sums,
 		"SELECT k, v" + sums + " ORDER BY v LIMIT 3",
 		"SELECT k, SUM(v) OVER (ORDER BY v)" + sums,
-		"SELECT k" + sums + " a WHERE EXISTS (SELECT 1 FROM t b WHERE b.v = a.v + 1 OR b.k = a.v - 1)",
+		"SELECT k" + sums + " WHERE v <> ANY (SELECT v FROM t)",
 		"INSERT INTO keyed SELECT v / 1000, k" + sums,
 	} {
 		j, err := session.JobAt(session.Script{Name: "-", Text: []byte(tables + query)}, nil, 0)

@@ -18,13 +18,31 @@ func (f *partitionFilters) pushedDown(plan *Node) *Node {
 	return pushDown(rewrite(plan, func(n *Node) *Node {
 		switch op := n.Op.(type) {
 		case Over:
-			return n.with(partitions{Keys: op.Keys, Filters: f}, n)
+			// Below a Top-N, a condition on the bounds of windows would keep it from reading slices.
+			mayBeTopN := len(op.Calls) == 1 && op.Calls[0].Name == "ROW_NUMBER"
+			_, keys := partition(op.Keys, func(key int) bool { return mayBeTopN && isWindowBound(n.Inputs[0], key) })
+			return n.with(partitions{Keys: keys, Filters: f}, n)
 		case Rank:
 			return n.with(partitions{Keys: op.Keys, Filters: f}, n)
 		default:
 			return n
 		}
 	}), nil)
+}
+
+// isWindowBound reports whether a column is one that a window table function has appended.
+func isWindowBound(n *Node, column int) bool {
+	switch op := n.Op.(type) {
+	case Window:
+		return column >= len(n.Inputs[0].Columns)
+	case Filter:
+		return isWindowBound(n.Inputs[0], column)
+	case Project:
+		e := op.Exprs[column]
+		return e.Kind == expr.KindColumn && isWindowBound(n.Inputs[0], e.Index)
+	default:
+		return false
+	}
 }
 
 // partitions stands above such an operator, until pushDown removes it.
