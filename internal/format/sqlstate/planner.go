@@ -12,7 +12,8 @@ const (
 	FirstPlanner = 1
 	// TimesPlanner passes on all time attributes, and makes one join of a correlated EXISTS or IN.
 	TimesPlanner = 2
-	// TiesPlanner gives tied rows one order in all operators that stand for one ORDER BY.
+	// TiesPlanner gives tied rows one order in all operators that stand for one ORDER BY. It also moves
+	// filters on the partition key below OVER, and makes one join of a correlated NOT IN.
 	TiesPlanner = 3
 	// LatestPlanner plans new jobs.
 	LatestPlanner = TiesPlanner
