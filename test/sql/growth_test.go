@@ -145,8 +145,8 @@ func TestIndexedJoins(t *testing.T) {
 		{"SELECT id, IF(EXISTS (SELECT 1 FROM r WHERE %s), 1, 0) FROM l", true, func(l hotRow, partners int) []string {
 			return []string{bagRow(l.id, min(partners, 1))}
 		}},
-		{"SELECT id, 0 FROM l WHERE NOT EXISTS (SELECT 1 FROM r WHERE %s)", true, func(l hotRow, partners int) []string {
-			return []string{bagRow(l.id, 0)}[min(partners, 1):]
+		{"SELECT id, 0 FROM l WHERE NOT EXISTS (SELECT 1 FROM r WHERE %s)", true, func(l hotRow, n int) []string {
+			return []string{bagRow(l.id, 0)}[min(n, 1):]
 		}},
 	}
 	for i, c := range hotConditions {
@@ -361,7 +361,9 @@ func TestAFilterOnThePartitionMovesBelowOver(t *testing.T) {
 }
 
 func TestOverSaysWhichOrderItNeeds(t *testing.T) {
-	for window, want := range map[string]string{"PARTITION BY cust": "needs ORDER BY", "ORDER BY ts DESC": "ascending"} {
+	for window, want := range map[string]string{
+		"PARTITION BY cust": "needs ORDER BY", "ORDER BY ts DESC": "ascending",
+	} {
 		_, err := execute(t, phasedTables+"EXPLAIN SELECT SUM(id) OVER ("+window+") FROM orders")
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want an error with %q", window, err, want)

@@ -56,7 +56,8 @@ func (c *slidingCase) function() string {
 	if c.cumulates {
 		kind = "CUMULATE"
 	}
-	return fmt.Sprintf("%s(TABLE t, DESCRIPTOR(ts), INTERVAL '%d' MINUTE, INTERVAL '%d' MINUTE(3), INTERVAL '%d' MINUTE)",
+	return fmt.Sprintf(
+		"%s(TABLE t, DESCRIPTOR(ts), INTERVAL '%d' MINUTE, INTERVAL '%d' MINUTE(3), INTERVAL '%d' MINUTE)",
 		kind, c.step, c.size, c.offset)
 }
 
