@@ -264,6 +264,10 @@ class FlinkCluster(Cluster):
             "jobmanager.memory.process.size": "1600m",
             "pipeline.object-reuse": "true",
             "resourcemanager.standalone.start-up-time": "30 d",  # a restarted job waits for the new TaskManager
+            # A restart must not use the slots of the dead TaskManager. It would be canceled, and a mini-batch join that
+            # is closed before it is open ends the other TaskManager too. A new JVM takes longer than this delay anyway.
+            "heartbeat.rpc-failure-threshold": 1,
+            "restart-strategy.fixed-delay.delay": "3 s",
             "web.refresh-interval": "100 ms",
             "metrics.fetcher.update-interval": "1 s",
             **dict(pair.split("=", 1) for pair in self.args.set),
