@@ -141,7 +141,8 @@ func (f *fetcher) verify(ctx context.Context, all []wanted) error {
 	}
 	broker := f.client.Broker(int(f.broker))
 	response, err := request.RequestWith(ctx, broker)
-	if err != nil && !lacks(ctx, broker, kmsg.OffsetForLeaderEpoch) {
+	cannotTell := err != nil && lacks(ctx, broker, kmsg.OffsetForLeaderEpoch)
+	if err != nil && !cannotTell {
 		return err
 	}
 	answers := map[Partition]kmsg.OffsetForLeaderEpochResponseTopicPartition{}
@@ -153,7 +154,7 @@ func (f *fetcher) verify(ctx context.Context, all []wanted) error {
 	for _, w := range all {
 		f.settle(w, func() error {
 			switch answer, ok := answers[w.Partition]; {
-			case err != nil: // the broker cannot tell
+			case cannotTell:
 			case !ok || answer.ErrorCode != 0:
 				return f.refused(w, cmp.Or(kerr.ErrorForCode(answer.ErrorCode), errUnanswered))
 			case answer.EndOffset >= 0 && answer.EndOffset < w.from.Offset:

@@ -1,7 +1,6 @@
 package codec
 
 import (
-	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -29,7 +28,11 @@ func TestMessageLinesGiveTheRowsOfSingleMessages(t *testing.T) {
 		}
 		lines, inBulk := NewMessageLines(format, fields), 0
 		for rest := messages; len(rest) > 0; {
-			slices.IndexFunc(rest, func(message string) bool { return !lines.Add(message) })
+			for _, message := range rest {
+				if !lines.Add(message) {
+					break
+				}
+			}
 			n := lines.Decode(got)
 			if inBulk, rest = inBulk+n, rest[n:]; len(rest) > 0 {
 				_, rest = single.Decode(rest[0], got), rest[1:]
