@@ -20,6 +20,7 @@ import (
 	"github.com/flink-go/flink-go/internal/client/iceberg"
 	"github.com/flink-go/flink-go/internal/control/jobbinary"
 	"github.com/flink-go/flink-go/internal/control/shipped"
+	"github.com/flink-go/flink-go/internal/sql/session"
 	"github.com/flink-go/flink-go/internal/testkit/icebergtest"
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
@@ -218,6 +219,22 @@ func TestIcebergColumnsFollowTheirFieldIDs(t *testing.T) {
 	l.wantError(declared("N BIGINT"), "has no such column")
 	l.wantError(declared("r ROW<w INT>"), "`r` has no field `w`")
 	l.wantError(declared("b STRING NOT NULL"), "it is NOT NULL")
+}
+
+func TestIcebergJobKeepsItsColumnsWhenTheirNamesChange(t *testing.T) {
+	l := newLake(t, "CREATE TABLE t (a INT, b INT, r ROW<x INT>)")
+	l.do("append", `"rows": [[1, 2, [3]]]`)
+	// The copy has the columns of the table as they are now, like a job that has been submitted.
+	planned, err := session.NewPlan(session.Script{Text: []byte(l.use + "CREATE TEMPORARY TABLE v LIKE t")}, nil, nil)
+	must(t, err)
+	l.do("rename-column", `"name": "a", "to": "c"`)
+	l.do("rename-column", `"name": "b", "to": "a"`)
+	l.do("rename-column", `"name": "r.x", "to": "y"`)
+	earlier := planned.Next().Definitions
+	run(t, earlier+"SELECT a, b, r.x FROM v WHERE a = 1", "+I 1,2,3")
+	l.run("SELECT a FROM t WHERE a = 2", "+I 2")
+	l.do("drop-column", `"name": "c"`)
+	wantError(t, earlier+"SELECT a FROM v", "or it was dropped")
 }
 
 func TestIcebergReadsWhatPyIcebergWrites(t *testing.T) {

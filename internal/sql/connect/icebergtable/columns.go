@@ -27,19 +27,38 @@ type column struct {
 // mender completes a value for which the file lacks something. It is nil if nothing is lacking.
 type mender func(vector.Value) vector.Value
 
-// openColumn finds a column by its name among the fields of the table, and then by its field ID in the file.
-func openColumn(f *iceberg.File, fields []ice.NestedField, declared *connect.Column) (c column, err error) {
-	c.Column = declared
-	field, found := fieldNamed(fields, c.Name)
-	// A job must not stop because a column is renamed while it runs.
-	for i := len(f.Table.Schemas) - 1; i >= 0 && !found; i-- {
-		if was, existed := fieldNamed(f.Table.Schemas[i].Fields(), c.Name); existed {
-			field, found = fieldWithID(fields, was.ID)
-			break
+// fieldsIn returns the field that each column of the table stands for, or else one with the ID 0. A job must not stop
+// or read other values because columns are renamed while it runs, so earlier schemas count too.
+func (t *table) fieldsIn(schemas []*ice.Schema) []ice.NestedField {
+	found := make([]ice.NestedField, len(t.Columns))
+	for _, schema := range slices.Backward(schemas) {
+		fields := schema.Fields()
+		if t.isCopyOf(fields) {
+			return fields
+		}
+		for i, c := range t.Columns {
+			if found[i].ID == 0 {
+				found[i], _ = fieldNamed(fields, c.Name)
+			}
 		}
 	}
-	if !found {
-		return c, fmt.Errorf("the table %s has no such column; the case of names matters", f.Table.Name)
+	return found
+}
+
+// isCopyOf reports whether the catalog has given the table its columns, and they are the first of some fields.
+func (t *table) isCopyOf(fields []ice.NestedField) bool {
+	return t.mustExist && len(fields) >= len(t.Columns) &&
+		slices.EqualFunc(t.Columns, fields[:len(t.Columns)], func(c connect.Column, f ice.NestedField) bool {
+			stored, err := sqlType(f)
+			return err == nil && c.Name == f.Name && c.Type.String() == stored.WithNotNull(c.Type.NotNull).String()
+		})
+}
+
+// openColumn finds a column in a file by the ID of its field.
+func openColumn(f *iceberg.File, field ice.NestedField, declared *connect.Column) (c column, err error) {
+	c.Column = declared
+	if _, exists := f.Schema.FindColumnName(field.ID); !exists {
+		return c, fmt.Errorf("the table %s has no such column, or it was dropped; the case of names matters", f.Table.Name)
 	}
 	node := f.Column(field.ID)
 	switch {

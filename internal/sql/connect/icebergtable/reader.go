@@ -39,9 +39,9 @@ func (t *table) newFileReader(f *iceberg.File, columns []int, row int64) (_ *fil
 	r := &fileReader{table: t, file: f, resumeAt: row, batch: t.NewBatch(columns), faults: map[int]error{}}
 	r.groups, r.end = f.Groups()
 	r.row, r.deleted = r.end, f.Deleted.Iterator()
-	fields := f.Schema.Fields()
+	fields := t.fieldsIn(append(slices.Clip(f.Table.Schemas), f.Schema))
 	for _, index := range columns {
-		c, err := openColumn(f, fields, &t.Columns[index])
+		c, err := openColumn(f, fields[index], &t.Columns[index])
 		if err != nil {
 			return nil, stream.Permanent(fmt.Errorf("column `%s`: %w", t.Columns[index].Name, err))
 		}

@@ -113,9 +113,13 @@ func (t *table) read(scan iceberg.Scan, columns []int) stream.Source[vector.Batc
 // fileBounds returns the bounds by which partitions and files are skipped. Those of a column whose values are converted
 // say nothing about the stored ones.
 func (t *table) fileBounds(schema *ice.Schema) (all []iceberg.Bound) {
+	fields := schema.Fields()
+	if t.mustExist && !t.isCopyOf(fields) { // A name may mean another field by now.
+		return nil
+	}
 	for _, b := range t.Bounds {
 		c := &t.Columns[b.Column]
-		field, found := fieldNamed(schema.Fields(), c.Name)
+		field, found := fieldNamed(fields, c.Name)
 		if !found {
 			continue
 		}
