@@ -265,6 +265,10 @@ func TestIcebergSnapshotsAndStreams(t *testing.T) {
 	} {
 		l.run(query(option), "+I 1")
 	}
+	const list = "SELECT operation, summary['total-records'], parent_id IS NULL, snapshot_id = %d FROM `t$snapshots`"
+	l.run(fmt.Sprintf(list, first.ID), "+I append,1,TRUE,TRUE", "+I append,2,FALSE,FALSE", "+I replace,2,FALSE,FALSE",
+		"+I append,3,FALSE,FALSE")
+	l.wantError("INSERT INTO `t$snapshots` SELECT * FROM `t$snapshots`", "can only be read")
 	l.run(query("branch=two"), "+I 1", "+I 2")
 	l.wantError(query("tag=none"), "no branch or tag")
 	l.wantError(query("snapshot-id=7"), "no snapshot 7")

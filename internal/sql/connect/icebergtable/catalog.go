@@ -75,6 +75,9 @@ func (*catalog) Kept(t *syntax.CreateTable) (*syntax.CreateTable, error) {
 // definitionOf returns a table as Iceberg takes it.
 func definitionOf(t *syntax.CreateTable) (d iceberg.Definition, err error) {
 	const remedy = "add it in a temporary table that is LIKE this one"
+	if strings.HasSuffix(t.Name[0], snapshotsSuffix) {
+		return d, fmt.Errorf("a name that ends with %s is that of a list of snapshots", snapshotsSuffix)
+	}
 	if t.Watermark != nil {
 		return d, errors.New("an Iceberg table has no WATERMARK: " + remedy)
 	}
@@ -212,9 +215,14 @@ func (s *server) load(ctx context.Context, database, name string) (t *iceberg.Ta
 }
 
 func (c *catalog) Table(ctx context.Context, database, name string) (*syntax.CreateTable, error) {
-	t, err := c.load(ctx, database, name)
+	own, listsSnapshots := strings.CutSuffix(name, snapshotsSuffix)
+	t, err := c.load(ctx, database, own)
 	if err != nil {
 		return nil, err
+	}
+	if listsSnapshots {
+		schema, _ := schemaOf(snapshotColumns, nil) // Iceberg has all their types.
+		return declarationOf(name, iceberg.Definition{Schema: schema, Spec: ice.UnpartitionedSpec})
 	}
 	properties := map[string]string{formatKey: strconv.Itoa(t.FormatVersion)}
 	maps.Copy(properties, t.Properties)

@@ -67,6 +67,10 @@ func newTable(declared *connect.Table, all *option.Reader) connect.Connector {
 	}
 	t.scan = readScan(o, t.branch)
 	t.scan.Catalog, t.scan.Table = t.server.config(), t.qualified()
+	if name, ok := strings.CutSuffix(t.name, snapshotsSuffix); ok {
+		t.name = name
+		return snapshotList{t}
+	}
 	return t
 }
 
