@@ -11,6 +11,7 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -34,8 +35,6 @@ type history struct {
 	ids      map[int64]bool
 	lastID   int64
 	equality bool // it has had equality deletes
-	// changedEntries says that a struct in a list or map has changed.
-	changedEntries bool
 }
 
 // Java and this package change generated tables in turns. All engines must then read the same rows.
@@ -96,7 +95,13 @@ func (h *history) definition() iceberg.Definition {
 		transform := pick[ice.Transform](h, ice.IdentityTransform{}, ice.BucketTransform{NumBuckets: 2},
 			ice.TruncateTransform{Width: 20}, ice.YearTransform{}, ice.MonthTransform{}, ice.DayTransform{}, ice.HourTransform{})
 		f, name := fields[i], fmt.Sprint("p ", i)
-		if iceberg.LeafNode(f.Type) != nil && transform.CanTransform(f.Type) && len(partitions) < 2 {
+		if iceberg.LeafNode(f.Type) == nil || !transform.CanTransform(f.Type) {
+			continue
+		}
+		// Java's manifests are not valid Avro for a partition value of a fixed type. Only one decimal can be written.
+		result := transform.ResultType(f.Type).Type()
+		if len(partitions) < 2 && !strings.HasPrefix(result, "fixed") &&
+			(len(partitions) == 0 || !strings.HasPrefix(result, "decimal")) {
 			partitions = append(partitions,
 				ice.PartitionField{SourceIDs: []int{f.ID}, FieldID: 1000 + len(partitions), Name: name, Transform: transform})
 		}
@@ -222,7 +227,6 @@ func (h *history) evolve() {
 	slices.SortFunc(fields, func(a, b ice.NestedField) int { return a.ID - b.ID })
 	f := pick(h, fields[1:]...)
 	name, _ := schema.FindColumnName(f.ID)
-	h.changedEntries = h.changedEntries || strings.Contains(name, ".element") || strings.Contains(name, ".value")
 	wider := map[string]string{
 		"int": "long", "float": "double", "decimal(9, 2)": "decimal(12,2)", "decimal(18, 0)": "decimal(25,0)",
 	}
@@ -452,12 +456,12 @@ func (h *history) check() {
 			h.checkCondition(records, i)
 		}
 	}
-	// DuckDB fails on equality deletes in a partition with NULL. PyIceberg has no equality deletes, and loses the values
-	// of a struct in a list or map once it has changed.
+	// DuckDB fails on equality deletes in a partition with NULL. PyIceberg has no equality deletes, and misreads a
+	// list or map of structs that is NULL or has changed.
 	if !h.equality || !slices.ContainsFunc(h.plan(), inNullPartition) {
 		icebergtest.Equal(h.t, "DuckDB", h.DuckDB(h.t, h.name), ours)
 	}
-	if !h.equality && !h.changedEntries {
+	if !h.equality && !regexp.MustCompile(`(list<|, )struct<`).MatchString(h.table.Schema().String()) {
 		icebergtest.Equal(h.t, "PyIceberg", h.PyIceberg(h.t, h.name), ours)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/big"
 	"regexp"
 	"slices"
 	"strings"
@@ -305,9 +306,10 @@ func serializePartition(t ice.Type, value any) (b []byte, err error) {
 		b = v
 	case ice.Literal:
 		b, err = v.MarshalBinary()
-	case uuid.UUID:
-		b = v[:]
-	default: // a number or a bool
+	case *big.Rat: // the library converts only the first field of a decimal type
+		exact, err := parseValue(t, v.RatString())
+		return Serialize(nil, t, exact), err
+	default: // a number, a bool or a UUID
 		b, err = binary.Append(nil, binary.LittleEndian, v)
 	}
 	if v, ok := deserialize(t, b); ok {
@@ -327,6 +329,15 @@ func (t *Table) writeManifest(ctx context.Context, snapshot int64, entries []ent
 		content = ice.ManifestContentDeletes
 	}
 	types, avroSpec := t.partitionTypes(spec), withAvroNames(spec)
+	decimals := 0
+	for _, typ := range types {
+		if _, isDecimal := typ.(ice.DecimalType); isDecimal {
+			decimals++
+		}
+	}
+	if decimals > 1 { // the library gives their Avro types one name
+		return nil, t.refusal("it has two partition fields whose values are decimals, and only one can be written")
+	}
 	var out bytes.Buffer
 	w, err := ice.NewManifestWriter(t.FormatVersion, &out, avroSpec, t.schemaFor(spec), snapshot,
 		ice.WithManifestWriterContent(content))

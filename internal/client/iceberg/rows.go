@@ -35,6 +35,9 @@ type leaf struct {
 	levels  []int
 	defined int // the level of a value in the rows
 	convert conversion
+	// A verbatim column is flat and stored in the form of the rows. Its values are taken in batches.
+	verbatim bool
+	ready    []parquet.Value
 
 	// If the file lacks the column, the cursor reads another one, which shows the shape of their common ancestors.
 	absent   bool
@@ -166,8 +169,13 @@ func (r *Rows) addLeaf(field ice.NestedField, a ancestry, hasParent bool) (err e
 			return fmt.Errorf("column %q is not stored as a single %s", a.name, field.Type)
 		}
 		l.cursor = parquetfile.NewCursor(a.stored)
+		l.cursor.Index = len(r.leaves) - 1
 		if l.convert, err = conversionOf(l.cursor.Type, field.Type); err != nil {
 			return fmt.Errorf("column %q: %w", a.name, err)
+		}
+		l.verbatim = a.repeats == 0 && l.convert == nil && l.lineage == nil
+		for stored, level := range l.levels {
+			l.verbatim = l.verbatim && stored == level
 		}
 		return nil
 	}
@@ -199,6 +207,9 @@ func (r *Rows) Position() int64 { return max(r.next, r.from) }
 // Next returns the next row, which is valid until the next call, and its position. At the end it returns io.EOF.
 func (r *Rows) Next() (row parquet.Row, position int64, err error) {
 	if position, err = r.read(); err != nil && err != io.EOF { //nolint:errorlint // a wrapped one is a truncated page
+		if errors.Is(err, io.EOF) {
+			err = errors.New(err.Error())
+		}
 		err = fileFailure("read", r.file.Task.File.Path, err)
 	}
 	return r.row, position, err
@@ -215,7 +226,9 @@ func (r *Rows) read() (position int64, err error) {
 		position, r.row, r.bytes = r.next, r.row[:0], r.bytes[:0]
 		r.next, r.left = r.next+1, r.left-1
 		for column, l := range r.leaves {
-			if err := r.readLeaf(l, column, position); err != nil {
+			if len(l.ready) > 0 {
+				r.row, l.ready = append(r.row, l.ready[0]), l.ready[1:]
+			} else if err := r.readLeaf(l, column, position); err != nil {
 				return 0, fmt.Errorf("row %d, column %q: %w", position, l.name, err)
 			}
 		}
@@ -229,6 +242,9 @@ func (r *Rows) nextGroup() error {
 	for _, l := range r.leaves {
 		if l.cursor == nil {
 			continue
+		}
+		if len(l.ready) > 0 {
+			l.cursor.Yield(l.ready)
 		}
 		err := l.cursor.End()
 		if err == nil && len(r.groups) > 0 && r.groups[0].NumRows > 0 {
@@ -247,11 +263,17 @@ func (r *Rows) nextGroup() error {
 
 // readLeaf appends the values that one row has in a column.
 func (r *Rows) readLeaf(l *leaf, column int, position int64) error {
+	if l.verbatim {
+		if l.ready = l.cursor.TakeAll(); len(l.ready) > 0 {
+			r.row, l.ready = append(r.row, l.ready[0]), l.ready[1:]
+		}
+		return l.cursor.Err
+	}
 	for {
 		var v parquet.Value
 		if l.cursor != nil {
 			if v = l.cursor.Take(); l.cursor.Err != nil {
-				return fmt.Errorf("%s", l.cursor.Err.Error()) // an io.EOF must not end the file
+				return l.cursor.Err
 			}
 		}
 		repetition, level := v.RepetitionLevel(), l.levels[min(v.DefinitionLevel(), len(l.levels)-1)]
@@ -279,11 +301,11 @@ func (r *Rows) readLeaf(l *leaf, column int, position int64) error {
 		if repetition <= l.repeats {
 			r.row = append(r.row, v.Level(repetition, level, column))
 		}
-		if !repeated || l.cursor.Peek().RepetitionLevel() == 0 {
-			if repeated && l.cursor.Err != nil {
-				return fmt.Errorf("%s", l.cursor.Err.Error())
-			}
+		if !repeated {
 			return nil
+		}
+		if l.cursor.Peek().RepetitionLevel() == 0 {
+			return l.cursor.Err
 		}
 	}
 }

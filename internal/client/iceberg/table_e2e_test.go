@@ -308,6 +308,13 @@ func TestUnusualPartitions(t *testing.T) {
 			Schema: ice.NewSchema(0, fields...), Spec: new(ice.NewPartitionSpec(partitions...)),
 		})
 		f.java("append", op{"rows": [][]any{row}})
+		if _, isDecimal := types[0].(ice.DecimalType); isDecimal {
+			condition := iceberg.Condition{Column: "地区", Low: row[1], High: row[1]}
+			icebergtest.Equal(t, "this package", f.render(f.read(condition)), icebergtest.Rows(t, row))
+			_, err := f.table.Commit(f.ctx, iceberg.Change{Add: []iceberg.DataFile{f.copyOf(f.plan()[0])}})
+			wantError(t, err, "values are decimals")
+			continue
+		}
 		for range 2 {
 			f.commit(iceberg.Change{Add: []iceberg.DataFile{f.copyOf(f.plan()[0])}})
 		}

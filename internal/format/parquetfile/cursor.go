@@ -11,6 +11,7 @@ import (
 // Cursor reads the values of one column. At the end and after an error it yields nulls that start a row.
 type Cursor struct {
 	*Pages
+	Index int // the column index that its values get
 	taken  int // entries of the page that were made ready
 	used   int // values among them
 	buffer [128]parquet.Value
@@ -81,7 +82,7 @@ func (c *Cursor) fill() (err error) {
 		default:
 			value, indexes = c.Dictionary.Value(c.Type.Physical, int(indexes[0])), indexes[1:]
 		}
-		batch[i] = value.Level(repetition, definition, 0)
+		batch[i] = value.Level(repetition, definition, c.Index)
 	}
 	c.ready, c.taken = batch, c.taken+len(batch)
 	return nil
@@ -96,6 +97,15 @@ func (c *Cursor) Take() parquet.Value {
 		c.Err = errors.New("it has fewer rows than its row group")
 	}
 	return v
+}
+
+// TakeAll takes the values that are decoded, at least one unless there is an error. They are valid until the next call.
+func (c *Cursor) TakeAll() (values []parquet.Value) {
+	if c.Peek(); len(c.ready) == 0 {
+		c.Take() // sets the error
+	}
+	values, c.ready = c.ready, nil
+	return values
 }
 
 // Yield makes the cursor return these values next.
