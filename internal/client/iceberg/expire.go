@@ -74,18 +74,18 @@ func (m *Metadata) expiring(now time.Time, r Retention, may func(*Snapshot) bool
 }
 
 // borders returns the snapshots that between them reach every file of the expired ones that is still needed. Any other
-// snapshot has such a file only from its parent, so the work does not grow with the length of the history.
+// snapshot is later than those, and has such a file only from its parent. So recent history costs nothing.
 func (m *Metadata) borders(expired []*Snapshot) []*Snapshot {
-	named := map[int64]bool{}
+	named, latest := map[int64]bool{}, int64(0)
 	for _, s := range expired {
-		named[s.Parent] = true
+		latest = max(latest, s.Sequence)
 	}
 	for _, ref := range m.Refs {
 		named[ref.Snapshot] = true
 	}
 	return slices.DeleteFunc(slices.Clone(m.Snapshots), func(s *Snapshot) bool {
 		cherryPicked := s.Summary["source-snapshot-id"] != ""
-		return !named[s.ID] && m.snapshots[s.Parent] != nil && !cherryPicked
+		return s.Sequence > latest && !named[s.ID] && m.snapshots[s.Parent] != nil && !cherryPicked
 	})
 }
 

@@ -1,6 +1,9 @@
 package iceberg
 
 import (
+	"math"
+	"slices"
+
 	ice "github.com/apache/iceberg-go"
 	"github.com/parquet-go/parquet-go"
 )
@@ -88,6 +91,28 @@ type columnFilter struct {
 type partitionFilter struct {
 	span
 	field int // its index in the spec
+	// wrapped has the partitions of the lowest integers, which are out of order if truncating them overflows.
+	wrapped []parquet.Value
+}
+
+func (p partitionFilter) meets(stored span) bool {
+	return p.span.meets(stored) || slices.ContainsFunc(p.wrapped, func(v parquet.Value) bool {
+		return span{typ: p.typ, low: v, high: v}.meets(stored)
+	})
+}
+
+func wrappedPartitions(field ice.PartitionField, t ice.Type) (values []parquet.Value) {
+	_, truncates := field.Transform.(ice.TruncateTransform)
+	if !truncates || t != (ice.Int32Type{}) && t != (ice.Int64Type{}) {
+		return nil
+	}
+	// A long may have been an int.
+	for _, lowest := range []ice.Literal{ice.Int32Literal(math.MinInt32), ice.Int64Literal(math.MinInt64)} {
+		if v, ok := literalValue(t, field.Transform.Apply(ice.Optional[ice.Literal]{Val: lowest, Valid: true}).Val); ok {
+			values = append(values, v)
+		}
+	}
+	return values
 }
 
 func (m *Metadata) newFilter(schema *ice.Schema, bounds []Bound) *filter {
@@ -103,7 +128,7 @@ func (m *Metadata) newFilter(schema *ice.Schema, bounds []Bound) *filter {
 		for id, spec := range m.specs {
 			for i, field := range spec.Fields() {
 				if s, ok := project(field, column, low, high, b.KeepsNulls); ok {
-					f.partitions[id] = append(f.partitions[id], partitionFilter{s, i})
+					f.partitions[id] = append(f.partitions[id], partitionFilter{s, i, wrappedPartitions(field, column.Type)})
 				}
 			}
 		}
@@ -160,7 +185,7 @@ func project(field ice.PartitionField, column ice.NestedField, low, high ice.Lit
 	case ice.IdentityTransform, ice.YearTransform, ice.MonthTransform, ice.DayTransform, ice.HourTransform:
 		return s, true
 	case ice.TruncateTransform:
-		// Truncating the lowest integers wraps around, so their partitions are out of order.
+		// A limit among the lowest integers wraps around when it is truncated.
 		wraps := func(limit, truncated parquet.Value) bool {
 			return !limit.IsNull() && !truncated.IsNull() && compare(result, truncated, limit) > 0
 		}

@@ -144,9 +144,9 @@ func (h *history) value(f ice.NestedField) any {
 	case ice.BooleanType:
 		return h.IntN(2) == 0
 	case ice.Int32Type:
-		return pick(h, -21, 0, math.MaxInt32)
+		return pick(h, math.MinInt32, -21, 0, math.MaxInt32)
 	case ice.Int64Type:
-		return pick(h, -1, 19, math.MaxInt64)
+		return pick(h, math.MinInt64, -1, 19, math.MaxInt64)
 	case ice.Float32Type, ice.Float64Type:
 		return pick[any](h, -1.5, 0.25, 1024, "NaN")
 	case ice.StringType:

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -17,17 +16,6 @@ import (
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage/s3"
 )
-
-func TestMain(m *testing.M) {
-	// The tests' keys come from the catalog's properties. The SDK must not look for others.
-	for _, entry := range []string{"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=no", "AWS_SECRET_ACCESS_KEY=no"} {
-		name, value, _ := strings.Cut(entry, "=")
-		_ = os.Setenv(name, value)
-	}
-	code := m.Run()
-	icebergtest.Stop()
-	os.Exit(code)
-}
 
 type op = icebergtest.Op
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -176,6 +177,41 @@ func TestFilesDoNotPileUp(t *testing.T) {
 	}
 }
 
+// Snapshots of another engine stay, and must keep their files however many rounds of expiry follow them.
+func TestExpiryKeepsTheFilesOfOlderSnapshots(t *testing.T) {
+	f := newItems(t, 2)
+	f.java("append", op{"rows": itemRows(0, 3)})
+	f.java("append", op{"rows": itemRows(3, 6)})
+	foreign, own := f.table.Head("").ID, func(s *iceberg.Snapshot) bool { return s.Summary["engine-name"] == "flink-go" }
+	for id := range int64(6) {
+		if id < 3 {
+			f.deleteIDs([]int64{id})
+		} else {
+			tasks := f.plan(iceberg.Condition{Column: "id", Low: id, High: id})
+			f.commit(iceberg.Change{Remove: []iceberg.DataFile{tasks[0].File}})
+		}
+		f.table = must(f.table.Expire(f.ctx, time.Now().Add(time.Hour), iceberg.Retention{MaxAge: 1}, own))
+	}
+	icebergtest.Equal(t, "Java", f.Do(t, f.name, "read", op{"snapshot": foreign}), icebergtest.Rows(t, itemRows(0, 6)...))
+}
+
+func TestLowestIntegersAreFoundInTheirPartition(t *testing.T) {
+	f := newFixture(t, iceberg.Definition{
+		Schema: ice.NewSchema(0, ice.NestedField{ID: 1, Name: "x", Type: ice.Int32Type{}}),
+		Spec: new(ice.NewPartitionSpec(ice.PartitionField{
+			SourceIDs: []int{1}, FieldID: 1000, Name: "p", Transform: ice.TruncateTransform{Width: 10000},
+		})),
+	})
+	f.java("append", op{"rows": [][]any{{math.MinInt32}, {-5}, {5}}})
+	for range 2 {
+		for _, c := range []iceberg.Condition{{High: -6}, {Low: math.MinInt32, High: -6}, {High: math.MinInt32}} {
+			c.Column = "x"
+			icebergtest.Equal(t, fmt.Sprint(c), f.render(f.read(c)), []string{"[-2147483648]"})
+		}
+		f.java("promote-column", op{"name": "x", "type": "long"})
+	}
+}
+
 // through returns the table as loaded through a proxy that sees each answer.
 func (f *fixture) through(properties map[string]string, modify func(*http.Response) error) *iceberg.Table {
 	proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(f.URI)))
@@ -320,9 +356,9 @@ func TestUnusualPartitions(t *testing.T) {
 		}
 		// DuckDB cannot read the manifest that Java has written for a name like this.
 		icebergtest.Equal(t, "Java", f.Java(t, f.name), icebergtest.Rows(t, row, row, row))
-		f.Python(t, f.name, fmt.Sprintf(`
-from pyiceberg.expressions import EqualTo
-assert len(list(table.scan(EqualTo("a", %q)).plan_files())) == 3`, row[0]))
+		if row[0] == "" { // PyIceberg cannot read any manifest with two UUIDs
+			f.Python(t, f.name, `assert len(list(table.scan("a = ''").plan_files())) == 3`)
+		}
 	}
 }
 

@@ -77,4 +77,4 @@ for line in sys.stdin:
         print(json.dumps({"rows": answer(*json.loads(line))}, default=str), flush=True)
     except Exception:
         database.cache_clear()  # DuckDB refuses all queries after some errors
-        print(json.dumps({"error": traceback.format_exc()[:2000]}), flush=True)
+        print(json.dumps({"error": traceback.format_exc(-3)[:2000]}), flush=True)
