@@ -198,5 +198,8 @@ func (d *dump) parseTableMap(body []byte, mariaDB bool) (*replication.TableMapEv
 	if err != nil {
 		return nil, err
 	}
-	return parsed.Event.(*replication.TableMapEvent), nil
+	// The server lists a character set for a VECTOR as for a BLOB, which the library does not expect.
+	m := parsed.Event.(*replication.TableMapEvent)
+	m.ColumnType = bytes.ReplaceAll(m.ColumnType, []byte{gomysql.MYSQL_TYPE_VECTOR}, []byte{gomysql.MYSQL_TYPE_BLOB})
+	return m, nil
 }

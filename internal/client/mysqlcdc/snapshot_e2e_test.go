@@ -185,21 +185,22 @@ func TestWithoutGTIDs(t *testing.T) {
 // A semi-synchronous source logs a transaction, and hides it until a replica acknowledges it. The snapshot must wait.
 func testUnacknowledged(t *testing.T, s *mysqltest.Server) {
 	db := s.Database(t, "CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (1, 0)")
-	enable, waits := "rpl_semi_sync_master_enabled", "Rpl_semi_sync_master_wait_sessions"
+	plugin := "rpl_semi_sync_source"
 	if s.Version == "mariadb" {
-		db.Exec("SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC")
+		plugin = "rpl_semi_sync_master"
+		db.Exec("SET GLOBAL " + plugin + "_wait_point = AFTER_SYNC")
 	} else {
-		db.Exec("INSTALL PLUGIN rpl_semi_sync_master SONAME 'semisync_master.so'")
-		defer db.Exec("UNINSTALL PLUGIN rpl_semi_sync_master")
+		db.Exec("INSTALL PLUGIN " + plugin + " SONAME 'semisync_source.so'")
+		defer db.Exec("UNINSTALL PLUGIN " + plugin)
 	}
-	db.Exec("SET GLOBAL rpl_semi_sync_master_timeout = 1500, GLOBAL " + enable + " = ON")
-	defer db.Exec("SET GLOBAL " + enable + " = OFF")
+	db.Exec(fmt.Sprintf("SET GLOBAL %s_timeout = 1500, GLOBAL %[1]s_enabled = ON", plugin))
+	defer db.Exec("SET GLOBAL " + plugin + "_enabled = OFF")
 	conn, done := db.Session(), make(chan error)
 	go func() { done <- conn.Exec(t.Context(), "UPDATE t SET v = 1") }()
+	waited := fmt.Sprintf("SHOW GLOBAL STATUS WHERE Variable_name IN ('%s_wait_sessions', '%[1]s_no_tx') AND Value > 0",
+		plugin)
 	for status := db.Session(); ; {
-		rows, err := status.Rows(t.Context(), "SHOW GLOBAL STATUS WHERE Variable_name IN ('"+waits+
-			"', 'Rpl_semi_sync_master_no_tx') AND Value > 0")
-		if err != nil || len(rows) > 0 {
+		if rows, err := status.Rows(t.Context(), waited); err != nil || len(rows) > 0 {
 			break
 		}
 	}

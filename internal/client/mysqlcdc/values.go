@@ -89,7 +89,7 @@ func newField(logType byte, meta uint16, known column) (field, mysql.Column, err
 		f.kind, f.precision, f.size = mysql.Timestamp, low, 4+(low+1)/2
 	case gomysql.MYSQL_TYPE_JSON:
 		f.kind, f.prefix = mysql.JSON, low
-	case gomysql.MYSQL_TYPE_GEOMETRY, gomysql.MYSQL_TYPE_VECTOR:
+	case gomysql.MYSQL_TYPE_GEOMETRY:
 		f.kind, f.prefix = mysql.Binary, low
 	case gomysql.MYSQL_TYPE_BLOB:
 		f.prefix = low
