@@ -108,7 +108,8 @@ func TestHiddenChangesAreErrors(t *testing.T) {
 			{"ALTER TABLE t RENAME TO u", "was renamed"},
 			{"CREATE TABLE u LIKE t; RENAME TABLE t TO old, u TO t", "replaced by the table u"},
 			{"ALTER TABLE t DROP v, ADD v TEXT", "column v was dropped"},
-			{"ALTER TABLE t RENAME COLUMN v TO w; UPDATE t SET w = 'b'", "no column v"},
+			{"ALTER TABLE t RENAME COLUMN v TO w, ADD v TEXT", "column v was dropped or renamed"},
+			{"ALTER TABLE t ADD w TEXT; ALTER TABLE t CHANGE w v TEXT, CHANGE v w TEXT", "column v was dropped or renamed"},
 			{"ALTER TABLE t PARTITION BY HASH (id) PARTITIONS 2; ALTER TABLE t TRUNCATE PARTITION p1", "TRUNCATE PARTITION"},
 			{"SET sql_log_bin = 0; ALTER TABLE t ADD w INT FIRST; SET sql_log_bin = 1; DELETE FROM t", "3 columns"},
 		}

@@ -226,17 +226,21 @@ func (c *capture) alter(ctx context.Context, name tableName, a alteration) error
 
 func (c *capture) alterColumns(ctx context.Context, t *table, a *alteration) error {
 	t.scan, t.tableMap, c.tablesChanged = nil, nil, true
-	if c.isAhead(t) { // The layout already has the outcome.
+	isAhead := c.isAhead(t)
+	read, _ := c.config.Tables[t.reader].Columns(t.layout.table(t))
+	for _, e := range a.edits {
+		// Another column may take the name, so the next rows would not show the loss.
+		isLost := !strings.EqualFold(e.name, e.old) && slices.Contains(read, indexOf(t.Columns, e.old))
+		if isLost && t.hasBegun() && (!isAhead || t.HadRows) {
+			return refusal("column %s was dropped or renamed, but the job reads it: remove it from the job, or %s", e.old,
+				StartOver)
+		}
+	}
+	if isAhead { // The layout already has the outcome.
 		if t.Assumed && a.changesColumns() {
 			return errAssumed
 		}
 		return nil
-	}
-	read, _ := c.config.Tables[t.reader].Columns(t.layout.table(t))
-	for _, e := range a.edits {
-		if t.hasBegun() && e.name == "" && slices.Contains(read, indexOf(t.Columns, e.old)) {
-			return refusal("column %s was dropped, but the job reads it: remove it from the job, or %s", e.old, StartOver)
-		}
 	}
 	after, ok := a.apply(t.layout)
 	if !ok {
