@@ -207,10 +207,11 @@ func (a *alteration) changesColumns() bool { return len(a.edits) > 0 || a.conver
 // apply fails if the alteration does not fit the layout. As in the server, the clauses refer to the old names, but for
 // AFTER, and the columns that are added or moved are placed last.
 func (a *alteration) apply(before layout) (after layout, ok bool) {
-	after.Charset = cmp.Or(a.charset, before.Charset)
+	after.Charset, ok = cmp.Or(a.charset, before.Charset), !a.unknown
 	edited := func(e columnEdit, c column) column {
 		if c.Name = e.name; e.definition != nil {
-			return define(e.name, e.definition, after.Charset)
+			c = define(e.name, e.definition, after.Charset)
+			ok = ok && (c.Labels != nil || !e.definition.acceptAny("ENUM", "SET"))
 		}
 		return c
 	}
@@ -243,7 +244,7 @@ func (a *alteration) apply(before layout) (after layout, ok bool) {
 			after.Columns[i].Charset = after.Charset
 		}
 	}
-	return after, !a.unknown
+	return after, ok
 }
 
 // move follows the FIRST or AFTER of a definition.

@@ -72,6 +72,10 @@ func TestGeneratedAlterations(t *testing.T) {
 		}
 		j.must(j.restore(before))
 		j.wantChanges(want...)
+
+		// What is not understood comes from the catalog.
+		db.Exec("ALTER TABLE t MODIFY e ENUM('x', x'6869'); INSERT INTO t (id, v, e, n) VALUES (1, '', 'hi', 0)")
+		j.wantChanges("insert t 1  hi 0")
 	})
 }
 

@@ -229,9 +229,12 @@ func (c *capture) alterColumns(ctx context.Context, t *table, a *alteration) err
 	isAhead := c.isAhead(t)
 	read, _ := c.config.Tables[t.reader].Columns(t.layout.table(t))
 	for _, e := range a.edits {
-		// Another column may take the name, so the next rows would not show the loss.
-		isLost := !strings.EqualFold(e.name, e.old) && slices.Contains(read, indexOf(t.Columns, e.old))
-		if isLost && t.hasBegun() && (!isAhead || t.HadRows) {
+		switch {
+		case !slices.Contains(read, indexOf(t.Columns, e.old)) || !t.hasBegun() || isAhead && !t.HadRows:
+		case strings.EqualFold(e.name, e.old):
+			c.log.Warn("a column was redefined: if that has changed its values, the job keeps the old ones until a refill",
+				"table", t.String(), "column", e.old)
+		default: // Another column may take the name, so the next rows would not show the loss.
 			return refusal("column %s was dropped or renamed, but the job reads it: remove it from the job, or %s", e.old,
 				StartOver)
 		}
