@@ -256,3 +256,15 @@ func TestSnapshotOnlyAndAtomic(t *testing.T) {
 		}
 	})
 }
+
+// A failed attempt has written rows beyond the checkpoint, which the next one does not find in its snapshot.
+func TestRowsOfAFailedAttemptAreEvicted(t *testing.T) {
+	db := mysqltest.Shared(t, mysqltest.Versions()[0]).Database(t, plainTable+", (2, 'b')")
+	j := start(t, configOf(db, reading(db, "t")))
+	before := j.checkpoint()
+	j.wantChanges("insert t 1 a", "insert t 2 b")
+	j.stop()
+	db.Exec("DELETE FROM t WHERE id = 1; UPDATE t SET v = 'c'")
+	j.must(j.restore(before))
+	j.wantChanges("evict t 1 a", "evict t 2 c", "insert t 2 c")
+}
