@@ -12,6 +12,7 @@
 // the package of the same name in connectors exports what programs need.
 //
 //	iceberg         reads and changes the tables of Apache Iceberg
+//	icebergsink     writes them exactly once, and maintains them
 //	kafka           reads and writes the topics of Apache Kafka
 //	mysql           reads and writes the tables of MySQL and MariaDB
 //	postgres        reads, captures and writes the tables of PostgreSQL

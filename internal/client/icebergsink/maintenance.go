@@ -192,7 +192,7 @@ func (c *committer) merge(ctx context.Context, group []iceberg.Task) (none icebe
 	if c.table.FormatVersion >= 3 { // Rows keep their lineage.
 		fields = append(fields, ice.RowID(), ice.LastUpdatedSequenceNumber())
 	}
-	s, err := c.bind(fields, fields)
+	s, err := shapeOf(fields)
 	if err != nil {
 		return none, err
 	}

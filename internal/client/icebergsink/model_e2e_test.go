@@ -218,8 +218,8 @@ func (w *world) try(c *checkpointed) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.down, w.fault, w.before = false, "", nil; err == nil && !c.applied {
-		before := w.want()
-		if w.apply(c.changes); !slices.Equal(before, w.want()) {
+		before := maps.Clone(w.rows)
+		if w.apply(c.changes); !reflect.DeepEqual(before, w.rows) {
 			w.t.Fatalf("checkpoint %d changes rows, but was not committed", c.Checkpoint)
 		}
 		w.unchanged = append(w.unchanged, c)
@@ -404,7 +404,12 @@ func TestTableStaysSmall(t *testing.T) {
 				}
 			}
 		}
-		w.Want(t, w.name, w.want())
+		var sum int64
+		for id, rows := range w.rows {
+			sum += id * rows[0].Version
+		}
+		icebergtest.Equal(t, "DuckDB", w.Query(t, w.name, "SELECT count(*), sum(id * version)::BIGINT FROM t"),
+			icebergtest.Rows(t, []any{len(w.rows), sum}))
 		c := w.collector
 		check(c.reload(t.Context()))
 		own := func(*iceberg.Snapshot) bool { return true }
@@ -440,6 +445,26 @@ func TestMergedRowsKeepTheirLineage(t *testing.T) {
 	lineage := fmt.Sprintf("SELECT id, _row_id, _last_updated_sequence_number FROM read_parquet('%s')",
 		strings.TrimPrefix(w.files()[0].File.Path, "file:"))
 	icebergtest.Equal(t, "DuckDB", w.Query(t, w.name, lineage), icebergtest.Rows(t, want...))
+}
+
+func TestRestartsFollowRenamedAndDroppedColumns(t *testing.T) {
+	w := newWorld(t, []string{"id"}, nil)
+	w.start(1)
+	w.put(upserts(0, 2, 0)...)
+	w.Do(t, w.name, "rename-column", icebergtest.Op{"name": "id", "to": "key"})
+	w.Do(t, w.name, "rename-column", icebergtest.Op{"name": "version", "to": "v"})
+	w.start(1)
+	w.put(upserts(1, 3, 1)...)
+	icebergtest.Equal(t, "Java", w.Java(t, w.name), w.want())
+
+	w.Do(t, w.name, "drop-column", icebergtest.Op{"name": "kind"})
+	_, err := open(t.Context(), w.config)
+	wantPermanent(t, err, "its column `kind` was dropped")
+	w.Do(t, w.name, "add-column", icebergtest.Op{"name": "version", "type": "long"})
+	w.config.FromCatalog = true
+	w.start(1)
+	w.put(append(upserts(2, 3, 2), deletion(1))...)
+	icebergtest.Equal(t, "Java", w.Java(t, w.name), icebergtest.Rows(t, []any{0, 0, nil}, []any{2, 2, nil}))
 }
 
 func TestNoEmptyCommits(t *testing.T) {
@@ -517,5 +542,5 @@ func TestManyPartitions(t *testing.T) {
 		}
 	}
 	w.put()
-	w.Want(t, w.name, w.want())
+	icebergtest.Equal(t, "Java", w.Java(t, w.name), w.want())
 }

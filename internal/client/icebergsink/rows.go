@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
 // Rows takes the rows of a subtask. A row is Begin, one call for each of the fields that it returns, and End. Those
@@ -30,7 +32,7 @@ type Rows struct {
 
 // Begin starts a row, or with deletes the deletion of a key.
 func (r *Rows) Begin(deletes bool) []*Field {
-	r.shape, r.packed, r.err = r.w.data, r.packed[:r.start], nil
+	r.shape, r.packed, r.err = r.w.data, roomy(r.packed[:r.start]), nil
 	if deletes {
 		if r.shape = r.w.keys; r.shape == nil {
 			r.err = errors.New("a row cannot be deleted, because the table has no key: declare one")
@@ -67,6 +69,9 @@ func (r *Rows) absent(f *Field, repetition, definition int) {
 }
 
 func (r *Rows) add(f *Field, repetition int, value []byte) {
+	if f.first == f.end {
+		return
+	}
 	r.at[f.first] = len(r.packed)
 	r.packed = append(r.packed, byte(f.first), byte(f.first>>8), byte(repetition), byte(f.definition))
 	r.packed = append(binary.AppendUvarint(r.packed, uint64(len(value))+1), value...)
@@ -157,16 +162,49 @@ func unpack(packed []byte) (value, rest []byte) {
 	return packed[4+n : end], packed[end:]
 }
 
-// addPacked adds a packed row to a file.
-func (f *dataFile) addPacked(row []byte) error {
+// rawValue has the layout of a parquet.Value, as a test checks. The library's constructors copy each value several times,
+// which took a tenth of a job's time.
+type rawValue struct {
+	data                   *byte
+	bits                   uint64 // or the length of data
+	kind                   int8   // inverted, and 0 for NULL
+	definition, repetition byte
+	column                 uint16 // inverted
+}
+
+// unpackRow appends the values of a packed row to their columns.
+func (s *shape) unpackRow(columns [][]parquet.Value, row []byte) {
 	for len(row) > 0 {
-		column := int(binary.LittleEndian.Uint16(row))
-		value, rest := unpack(row)
-		var v parquet.Value
-		if value != nil {
-			v = f.shape.leaves[column].kind.Value(value)
+		column := binary.LittleEndian.Uint16(row)
+		values := append(columns[column], parquet.Value{})
+		v := (*rawValue)(rawmem.Pointer(&values[len(values)-1]))
+		columns[column], v.repetition, v.definition, v.column = values, row[2], row[3], ^column
+		var value []byte
+		if value, row = unpack(row); value == nil {
+			continue
 		}
-		f.batch[column], row = append(f.batch[column], v.Level(int(row[2]), int(row[3]), column)), rest
+		kind := s.leaves[column].kind
+		switch v.kind = ^int8(kind); kind {
+		case parquet.Int64, parquet.Double:
+			v.bits = binary.LittleEndian.Uint64(value)
+		case parquet.Int32:
+			v.bits = uint64(int32(binary.LittleEndian.Uint32(value)))
+		case parquet.Float:
+			v.bits = uint64(binary.LittleEndian.Uint32(value))
+		case parquet.Boolean:
+			v.bits = uint64(value[0])
+		default:
+			if v.bits = uint64(len(value)); len(value) > 0 {
+				v.data = &value[0]
+			}
+		}
 	}
-	return f.endRow()
+}
+
+// roomy doubles a slice that is nearly full. append grows a large one in small steps, and so copies it many times.
+func roomy[T any](s []T) []T {
+	if cap(s)-len(s) > cap(s)/64 {
+		return s
+	}
+	return slices.Grow(s, len(s)+1)
 }

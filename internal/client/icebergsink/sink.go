@@ -37,8 +37,9 @@ type Config struct {
 	Table   iceberg.Name
 	// Definition has the columns of the records, and as identifier fields their key. The rest is for a new table.
 	iceberg.Definition
-	// MustExist keeps the sink from creating the table.
-	MustExist bool
+	// FromCatalog says that the columns are those which the table had when the job was submitted. The sink then does not
+	// create the table.
+	FromCatalog bool
 	// IgnoresUnderscores matches columns apart from those, for names that are derived from Go's.
 	IgnoresUnderscores bool
 	// Overrides take the place of the table's properties.
@@ -96,6 +97,7 @@ type target struct {
 	*Config
 	catalog *iceberg.Catalog
 	table   *iceberg.Table // its latest known version
+	data    *shape         // of its data files
 	key     []int          // the IDs of the columns that identify a row; nil: rows are appended
 }
 
@@ -124,7 +126,7 @@ func (t *target) wrap(err error) error {
 func (t *target) prepare(ctx context.Context) (err error) {
 	t.table, err = t.catalog.Load(ctx, t.Table)
 	if errors.Is(err, iceberg.ErrNotFound) {
-		if t.MustExist {
+		if t.FromCatalog {
 			return stream.Permanent(err)
 		}
 		t.table, err = t.create(ctx)
@@ -133,9 +135,9 @@ func (t *target) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	for {
-		s, err := t.bind(t.Schema.Fields(), t.table.Schema().Fields())
+		s, err := t.bind(t.table.Schema(), t.table.Schemas)
 		if err == nil {
-			err = t.check()
+			err = t.check(s)
 		}
 		if err != nil || len(s.missing) == 0 {
 			return stream.Permanent(err)
@@ -166,20 +168,20 @@ func (t *target) create(ctx context.Context) (*iceberg.Table, error) {
 }
 
 // check refuses a table that cannot be written, and finds its key.
-func (t *target) check() error {
+func (t *target) check(b *binding) error {
 	schema := t.table.Schema()
 	if _, err := t.layout(); err != nil {
 		return err
 	}
-	t.key = slices.Sorted(slices.Values(schema.IdentifierFieldIDs))
+	t.data, t.key = b.shape, slices.Sorted(slices.Values(schema.IdentifierFieldIDs))
 	var declared []int
 	for _, id := range t.Schema.IdentifierFieldIDs {
 		name, _ := t.Schema.FindColumnName(id)
-		f, found := t.fieldNamed(schema.Fields(), name)
+		stored, found := b.idOf(0, name)
 		if !found {
 			return fmt.Errorf("it has no column `%s`, which is part of the key: write to a new table", name)
 		}
-		declared = append(declared, f.ID)
+		declared = append(declared, stored)
 	}
 	switch slices.Sort(declared); {
 	case t.key == nil:

@@ -74,7 +74,7 @@ func TestTransformsAgreeWithTheLibrary(t *testing.T) {
 		ice.DecimalTypeOf(9, 2), ice.DecimalTypeOf(18, 0), ice.DecimalTypeOf(38, 5),
 	} {
 		fields := []ice.NestedField{{ID: 1, Name: "c", Type: typ}}
-		f := must(new(Config).bind(fields, fields)).leaves[0]
+		f := must(shapeOf(fields)).leaves[0]
 		for _, name := range strings.Fields("identity bucket[1] bucket[1000] truncate[3] year month day hour") {
 			transform := must(ice.ParseTransform(name))
 			for i := 0; i < 300 && transform.CanTransform(typ); i++ {
@@ -87,6 +87,30 @@ func TestTransformsAgreeWithTheLibrary(t *testing.T) {
 					t.Fatalf("%s of the %s %s is %s, want %s", name, typ, value, literal, want)
 				}
 			}
+		}
+	}
+}
+
+func TestUnpackedValuesAreTheLibrarys(t *testing.T) {
+	if reflect.TypeFor[rawValue]().Size() != reflect.TypeFor[parquet.Value]().Size() {
+		t.Fatal("rawValue has another size than parquet.Value")
+	}
+	for _, want := range []parquet.Value{
+		{}, parquet.BooleanValue(true), parquet.Int32Value(-2), parquet.Int64Value(-3), parquet.FloatValue(-1.5),
+		parquet.DoubleValue(-2.5), parquet.ByteArrayValue(nil), parquet.ByteArrayValue(bytes.Repeat([]byte("ab"), 100)),
+		parquet.FixedLenByteArrayValue([]byte("c")),
+	} {
+		f, rows := &Field{first: 1, end: 2, definition: 3, kind: want.Kind()}, Rows{at: make([]int, 2)}
+		if want.IsNull() {
+			rows.Empty(f, 2)
+		} else {
+			rows.add(f, 2, want.Bytes())
+		}
+		columns := make([][]parquet.Value, 2)
+		(&shape{leaves: []*Field{nil, f}}).unpackRow(columns, rows.packed)
+		got := columns[1][0]
+		if !parquet.DeepEqual(got, want.Level(2, 3, 1)) || f.kind < parquet.ByteArray && got.Uint64() != want.Uint64() {
+			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
 }

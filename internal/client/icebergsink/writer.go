@@ -31,7 +31,7 @@ type writer struct {
 	ctx        context.Context
 	alone      bool // there is no other subtask
 	rows       Rows
-	data, keys *shape // keys is nil without a key
+	keys       *shape // of the files with deleted keys; nil without a key
 	keyColumns []int  // of data
 	fields     []partitionField
 
@@ -81,9 +81,6 @@ func newWriter(ctx context.Context, t *target, parallelism int) (w *writer, err 
 		target: t, ctx: ctx, alone: parallelism == 1, partitions: map[string]*partition{}, hasher: newKeyHasher(),
 		latest: keyTable{isLive: func(location) bool { return true }},
 	}
-	if w.data, err = t.bind(t.Schema.Fields(), t.table.Schema().Fields()); err != nil {
-		return nil, err
-	}
 	if len(w.data.leaves) > math.MaxUint16 {
 		return nil, fmt.Errorf("it has %d columns, but at most %d can be written", len(w.data.leaves), math.MaxUint16)
 	}
@@ -92,7 +89,7 @@ func newWriter(ctx context.Context, t *target, parallelism int) (w *writer, err 
 		return w, err
 	}
 	key, _ := keyFields(t.table.Schema(), t.key) // open has checked it.
-	if w.keys, err = t.bind(key, key); err != nil {
+	if w.keys, err = shapeOf(key); err != nil {
 		return nil, err
 	}
 	for _, k := range w.keys.leaves {
@@ -126,10 +123,10 @@ func (w *writer) keep() {
 			}
 			w.hasher.add(r.last(column))
 		}
-		w.changes = append(w.changes, keyEntry{w.hasher.sum(), location{1, uint32(row)}})
+		w.changes = append(roomy(w.changes), keyEntry{w.hasher.sum(), location{1, uint32(row)}})
 		w.overhead += keyOverhead
 	}
-	p.rows, w.buffered = append(p.rows, row), append(w.buffered, bufferedRow{start: r.start})
+	p.rows, w.buffered = append(p.rows, row), append(roomy(w.buffered), bufferedRow{start: r.start})
 	r.start, w.overhead = len(r.packed), w.overhead+rowOverhead
 	if int64(len(r.packed))+w.overhead >= w.BufferMemory {
 		w.failure = w.wrap(w.drain(w.keys == nil))
@@ -175,8 +172,8 @@ func (w *writer) write(p *partition, s *shape, values [][]byte, continues bool) 
 			}
 			w.open++
 		}
-		err = p.file.addPacked(w.rows.packed[w.buffered[i].start:w.buffered[i+1].start])
-		if err == nil && p.file.Size >= p.file.fileBytes {
+		s.unpackRow(p.file.batch, w.rows.packed[w.buffered[i].start:w.buffered[i+1].start])
+		if err = p.file.endRow(); err == nil && p.file.Size >= p.file.fileBytes {
 			err = w.close(p)
 		}
 		if err != nil {

@@ -71,7 +71,7 @@ func (t *table) Sink(overwrite bool) (*connect.Sink, error) {
 		return nil, err
 	}
 	config := icebergsink.Config{
-		Catalog: t.server.config(), Table: t.qualified(), MustExist: t.mustExist, Overrides: t.sink.overrides,
+		Catalog: t.server.config(), Table: t.qualified(), FromCatalog: t.mustExist, Overrides: t.sink.overrides,
 		Definition: iceberg.Definition{Schema: schema, Spec: partitioning, Properties: t.properties},
 		Overwrite:  overwrite, Static: map[string]ice.Literal{},
 		BufferMemory: t.sink.bufferMemory, IndexMemory: t.sink.indexMemory,
