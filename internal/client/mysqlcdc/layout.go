@@ -81,6 +81,7 @@ type alteration struct {
 	newName   *tableName
 	unlogged  string // the clause that adds or removes rows, or ""
 	exchanged *tableName
+	cascades  bool // it adds a foreign key through which a delete changes the table
 	unknown   bool // it changes columns in a way that is not understood
 }
 
@@ -102,6 +103,7 @@ func parseAlteration(clauses tokens, database string) (a alteration) {
 		clauses.next()
 	}
 	clauses.accept("NOWAIT")
+	a.cascades = cascades(clauses, "DELETE")
 	for _, ts := range clauses.split() {
 		a.parseClause(ts, database)
 	}
@@ -169,6 +171,16 @@ func (a *alteration) parseClause(ts tokens, database string) {
 	}
 }
 
+// cascades finds a foreign key that changes rows on a DELETE or UPDATE of its parent.
+func cascades(ts tokens, event string) bool {
+	for ; len(ts) > 0; ts.next() {
+		if rest := ts; rest.accept("ON", event) && rest.acceptAny("CASCADE", "SET") {
+			return true
+		}
+	}
+	return false
+}
+
 // charsetIn returns the character set that a definition names, or "".
 func charsetIn(definition tokens) string {
 	for _, words := range [][]string{{"CHARACTER", "SET"}, {"CHAR", "SET"}, {"CHARSET"}, {"COLLATE"}} {
@@ -184,6 +196,11 @@ func charsetIn(definition tokens) string {
 
 // define returns the column of a definition.
 func define(name string, definition tokens, defaultCharset string) column {
+	for _, word := range []string{"AFTER", "REFERENCES"} { // The names that follow may look like attributes.
+		if rest := definition; rest.seek(word) {
+			definition = definition[:len(definition)-len(rest)]
+		}
+	}
 	c := column{Name: name, Labels: labelsOf(definition), Charset: cmp.Or(charsetIn(definition), defaultCharset)}
 	has := func(word string) bool { ts := definition; return ts.seek(word) }
 	c.Unsigned = has("UNSIGNED") || has("ZEROFILL") || has("SERIAL") && !has("VALUE")

@@ -27,6 +27,8 @@ type transaction struct {
 	// savepoints has the number of changes at each.
 	savepoints map[string]int
 
+	isVoid bool // it announces or rolls back an ALTER TABLE of MariaDB's binlog_alter_two_phase
+
 	isXA bool
 	xa   preparedXA
 }
@@ -153,11 +155,16 @@ func (c *capture) begin(e *event) error {
 	le, tx := binary.LittleEndian, transaction{begun: true, committed: int64(e.seconds) * 1000}
 	switch e.Type {
 	case replication.MARIADB_GTID_EVENT:
-		const standalone, preparedXA = 1, 64
+		const standalone, hasCommitID, preparedXA, endsXA, startsOrRollsBack = 1, 2, 64, 128, 2 | 8
 		tx.gtid.mariaDB, tx.gtid.number = true, int64(le.Uint64(e.Body))
 		copy(tx.gtid.id[:], e.Body[8:12])
 		le.PutUint32(tx.gtid.id[4:], e.serverID)
-		tx.open, tx.isXA = e.Body[12]&standalone == 0, e.Body[12]&preparedXA != 0
+		flags, more := e.Body[12], e.Body[13:]
+		if flags&hasCommitID != 0 {
+			more = more[8:]
+		}
+		tx.open, tx.isXA = flags&standalone == 0, flags&preparedXA != 0
+		tx.isVoid = flags&(preparedXA|endsXA) == 0 && len(more) > 0 && more[0]&startsOrRollsBack != 0
 	case replication.GTID_TAGGED_LOG_EVENT:
 		var tagged replication.GtidTaggedLogEvent
 		if err := tagged.Decode(e.Body); err != nil {

@@ -73,6 +73,18 @@ func TestGeneratedAlterations(t *testing.T) {
 		j.must(j.restore(before))
 		j.wantChanges(want...)
 
+		db.Exec("ALTER TABLE t ADD serial INT, ADD ascii INT, MODIFY n INT AFTER serial, MODIFY v TEXT CHARSET gbk AFTER " +
+			"ascii; INSERT INTO t (id, v, e, n) VALUES (2, '中', 'x', -1)")
+		j.wantChanges("insert t 2 中 x -1")
+		if s.Version == "mariadb" { // This is logged before it fails.
+			const alter = "SET binlog_alter_two_phase = ON; ALTER TABLE t MODIFY n INT UNSIGNED FIRST"
+			if db.Session().Exec(t.Context(), alter) == nil {
+				t.Fatal("-1 has become unsigned")
+			}
+			db.Exec("SET binlog_alter_two_phase = ON; ALTER TABLE t ADD w INT FIRST; DELETE FROM t")
+			j.wantChanges("delete t 2 中 x -1")
+		}
+
 		// What is not understood comes from the catalog.
 		db.Exec("ALTER TABLE t MODIFY e ENUM('x', x'6869'); INSERT INTO t (id, v, e, n) VALUES (1, '', 'hi', 0)")
 		j.wantChanges("insert t 1  hi 0")
@@ -117,13 +129,18 @@ func TestHiddenChangesAreErrors(t *testing.T) {
 			{"ALTER TABLE t PARTITION BY HASH (id) PARTITIONS 2; ALTER TABLE t TRUNCATE PARTITION p1", "TRUNCATE PARTITION"},
 			{"SET sql_log_bin = 0; ALTER TABLE t ADD w INT FIRST; SET sql_log_bin = 1; DELETE FROM t", "3 columns"},
 		}
+		if s.Version != "9" {
+			cases = append(cases, [2]string{"CREATE TABLE p LIKE t; INSERT INTO p SELECT * FROM t; " +
+				"ALTER TABLE t ADD FOREIGN KEY (id) REFERENCES p (id) ON DELETE CASCADE", "ON DELETE CASCADE"})
+		}
 		if s.Version != "mariadb" {
 			cases = append(cases, [2]string{`UPDATE t SET v = JSON_ARRAY(REPEAT('a', 99), 1, 2);
 				ALTER TABLE t MODIFY v JSON; SET binlog_row_value_options = PARTIAL_JSON;
 				UPDATE t SET v = JSON_SET(v, '$[1]', 3, '$[2]', 4)`, "binlog_row_value_options"})
 		} else {
 			cases = append(cases, [2]string{`CREATE TABLE m (id INT) ENGINE MyISAM; BEGIN; UPDATE t SET v = 'b'; SAVEPOINT p;
-				DELETE FROM t; INSERT INTO m VALUES (1); ROLLBACK TO p; COMMIT`, "rolled back"})
+				DELETE FROM t; INSERT INTO m VALUES (1); ROLLBACK TO p; COMMIT`, "rolled back"},
+				[2]string{"ALTER IGNORE TABLE t ADD UNIQUE (v)", "deletes duplicates"})
 		}
 		for _, c := range cases {
 			db := s.Database(t, plainTable)
@@ -183,12 +200,17 @@ func TestRefusalsAtTheStart(t *testing.T) {
 			few.Tables[0].AllowsUnlogged = true
 			start(t, few).wantChanges()
 		}
-		for setting, value := range map[string]string{"binlog_format": "MIXED", "binlog_row_image": "NOBLOB"} {
+		db.Exec("ALTER TABLE t ADD j JSON")
+		settings := map[string]string{"binlog_format": "MIXED", "binlog_row_image": "NOBLOB"}
+		if s.Version != "mariadb" {
+			settings["binlog_row_value_options"] = "PARTIAL_JSON"
+		}
+		for setting, value := range settings {
 			before := db.Query("SELECT @@global." + setting)[0]
 			db.Exec("SET GLOBAL " + setting + " = " + value)
 			err := open(configOf(db, reading(db, "t")))
 			db.Exec("SET GLOBAL " + setting + " = '" + before + "'")
-			wantError(t, err, "SET GLOBAL "+setting)
+			wantError(t, err, "run SET", setting)
 		}
 	})
 }
@@ -308,7 +330,7 @@ func TestPatternsAndAddedTables(t *testing.T) {
 		before := j.checkpoint()
 		j.stop()
 		parts := reading(db, "part.*", "id", "v")
-		parts.Matches = func(database, name string) bool { return database == db.Name && strings.HasPrefix(name, "part") }
+		parts.Matches = func(database, name string) bool { return database == db.Name && strings.Contains(name, "part") }
 		j.config.Tables = slices.Insert(j.config.Tables, 0, parts)
 		db.Exec("UPDATE part1 SET v = 'q'; ALTER TABLE part1 ADD w INT FIRST; UPDATE t SET v = 'b'")
 		j.must(j.restore(before))
@@ -316,7 +338,9 @@ func TestPatternsAndAddedTables(t *testing.T) {
 		db.Exec("CREATE TABLE part2 (PRIMARY KEY (id)) SELECT * FROM t; CREATE TABLE u LIKE t; " +
 			"INSERT INTO u VALUES (3, 'c'); RENAME TABLE u TO part3")
 		j.must(j.drain())
-		db.Exec("UPDATE part3 SET v = 'd'")
+		db.Exec("CREATE TABLE _part3_gho LIKE part3; INSERT INTO _part3_gho SELECT * FROM part3")
+		j.must(j.drain())
+		db.Exec("RENAME TABLE part3 TO _part3_del, _part3_gho TO part3; UPDATE part3 SET v = 'd'")
 		j.wantRows(db, "SELECT 't', id, v FROM t UNION SELECT 'part1', id, v FROM part1 UNION "+
 			"SELECT 'part2', id, v FROM part2 UNION SELECT 'part3', id, v FROM part3")
 

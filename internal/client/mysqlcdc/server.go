@@ -101,6 +101,8 @@ func (s *server) fold(name string) string {
 	return strings.ToLower(name)
 }
 
+func (s *server) logsCascades() bool { return s.variables["innodb_native_foreign_keys"] == "OFF" }
+
 func (s *server) hasGTIDs() bool { return s.mariaDB || s.variables["gtid_mode"] == "ON" }
 
 // checkLog refuses the settings that keep changes out of the log.
@@ -141,18 +143,18 @@ func (s *server) logStatus(ctx context.Context) ([]string, error) {
 	return rows[0], nil
 }
 
-// checkLogged refuses a database that the server leaves out of its log.
-func (s *server) checkLogged(ctx context.Context, database string) error {
+// checkLogged refuses a database that the server leaves out of its log, and reports whether it leaves out any.
+func (s *server) checkLogged(ctx context.Context, database string) (filters bool, _ error) {
 	status, err := s.logStatus(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
 	has := func(list string) bool { return slices.Contains(strings.Split(s.fold(list), ","), s.fold(database)) }
 	if only, ignored := status[2], status[3]; only != "" && !has(only) || only == "" && has(ignored) {
-		return stream.Refused(fmt.Errorf("the server does not log the database %s: change its options binlog-do-db "+
-			"and binlog-ignore-db", database))
+		return true, stream.Refused(fmt.Errorf("the server does not log the database %s: change its options "+
+			"binlog-do-db and binlog-ignore-db", database))
 	}
-	return nil
+	return status[2]+status[3] != "", nil
 }
 
 // end returns a place after all transactions that a query can have seen. Its GTIDs may lack the last of them, because
@@ -265,6 +267,6 @@ func (s *server) checkHas(ctx context.Context, at, end *place) error {
 		return nil
 	}
 	return fmt.Errorf("%w before the job's position: it has %q, and the job is at %q: if it is a replica, let it "+
-		"catch up; if it is another server or a failover has lost them, %s", errLacksTransactions, has, at.GTIDs,
-		StartOver)
+		"catch up; if they were local to the former server and changed no captured row, commit an empty transaction "+
+		"under each missing GTID; otherwise %s", errLacksTransactions, has, at.GTIDs, StartOver)
 }

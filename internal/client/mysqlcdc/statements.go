@@ -39,7 +39,7 @@ func (c *capture) takeStatement(ctx context.Context, e *event) (err error) {
 	if handled, err := c.controlTransaction(ctx, ts); handled {
 		return err
 	}
-	if c.at.NotBefore == 0 {
+	if c.at.NotBefore == 0 && !c.tx.isVoid {
 		if err := c.flush(ctx); err != nil { // The rows so far belong to the tables as they are.
 			return err
 		}
@@ -108,11 +108,14 @@ func (c *capture) interpret(ctx context.Context, ts tokens, database string) err
 		c.truncate(ts.table(database))
 	case ts.accept("ALTER"):
 		ts.accept("ONLINE")
-		ts.accept("IGNORE")
-		if ts.accept("TABLE") {
+		if ignores := ts.accept("IGNORE"); ts.accept("TABLE") {
 			ts.accept("IF", "EXISTS")
 			name := ts.table(database)
-			return c.alter(ctx, name, parseAlteration(ts, database))
+			a := parseAlteration(ts, database)
+			if ignores {
+				a.unlogged = "with IGNORE, which deletes duplicates"
+			}
+			return c.alter(ctx, name, a)
 		}
 	case ts.accept("RENAME", "TABLE"), ts.accept("RENAME", "TABLES"):
 		ts.accept("IF", "EXISTS")
@@ -244,6 +247,11 @@ func (c *capture) alterColumns(ctx context.Context, t *table, a *alteration) err
 			return errAssumed
 		}
 		return nil
+	}
+	if a.cascades {
+		if err := c.missCascades(t); err != nil {
+			return refusal("%w; without the clause, %s", err, StartOver)
+		}
 	}
 	after, ok := a.apply(t.layout)
 	if !ok {

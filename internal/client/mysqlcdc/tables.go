@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -20,7 +21,7 @@ type table struct {
 	tableMap []byte      // from which decoder was made
 	decoder  *rowDecoder // nil if the rows are of no use
 	scan     *scan       // nil until the snapshot has looked at the catalog, and after a statement about the table
-	warned   bool        // of its foreign keys
+	warnings []string
 }
 
 // named returns the captured tables of a name.
@@ -36,9 +37,16 @@ func (c *capture) setTables(tables []*table) {
 	}
 }
 
+// toolTable has the names of the tables that online schema tools use for a while.
+var toolTable = regexp.MustCompile(`^(_.+_(gho|ghc|del|new|old|chkpnt)|lhm[an]_.+)$`)
+
+func (t *Table) matches(name tableName) bool {
+	return t.Matches(name.database, name.name) && (name.name == t.Name || !toolTable.MatchString(name.name))
+}
+
 func (c *capture) selects(reader *Table, name tableName) bool {
 	if reader.Matches != nil {
-		return reader.Matches(name.database, name.name)
+		return reader.matches(name)
 	}
 	fold := c.server.fold
 	return fold(reader.Database) == fold(name.database) && fold(reader.Name) == fold(name.name)
@@ -109,8 +117,8 @@ func (s *server) list(ctx context.Context, reader *Table) (names []tableName, _ 
 	rows, err := s.rows(ctx, `SELECT table_schema, table_name FROM information_schema.tables WHERE table_type <> 'VIEW'
 		AND table_schema NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') ORDER BY 1, 2`)
 	for _, row := range rows {
-		if reader.Matches(row[0], row[1]) {
-			names = append(names, tableName{row[0], row[1]})
+		if name := (tableName{row[0], row[1]}); reader.matches(name) {
+			names = append(names, name)
 		}
 	}
 	return names, err
@@ -186,12 +194,16 @@ func (c *capture) readLayout(ctx context.Context, t *table) error {
 
 func (c *capture) checkColumns(t *table, described *mysql.Table, l layout) error {
 	read, err := c.config.Tables[t.reader].Columns(described)
-	if c.config.Start.Mode == SnapshotOnly || c.server.variables["binlog_row_metadata"] == "FULL" {
+	if c.config.Start.Mode == SnapshotOnly {
 		return err
 	}
 	for _, i := range read {
-		if l.Columns[i].lacksLabels() {
-			return fmt.Errorf("column %s: %w: %s", l.Columns[i].Name, errQuestionMark, setFullMetadata)
+		switch v, column := c.server.variables, l.Columns[i]; {
+		case column.lacksLabels() && v["binlog_row_metadata"] != "FULL":
+			return fmt.Errorf("column %s: %w: %s", column.Name, errQuestionMark, setFullMetadata)
+		case column.Type == "json" && v["binlog_row_value_options"] != "":
+			return fmt.Errorf("the server logs only a part of column %s: run SET PERSIST binlog_row_value_options = '', "+
+				"and let the applications reconnect", column.Name)
 		}
 	}
 	return err
@@ -219,8 +231,11 @@ func (c *capture) describe(ctx context.Context, t *table) (*mysql.Table, error) 
 	case c.config.Start.Mode == SnapshotOnly:
 		return described, nil
 	}
-	if err := c.server.checkLogged(ctx, t.Database); err != nil {
+	if filters, err := c.server.checkLogged(ctx, t.Database); err != nil {
 		return nil, err
+	} else if filters {
+		c.warn(t, "with binlog-do-db or binlog-ignore-db, a TRUNCATE or ALTER TABLE is only logged if its session uses "+
+			"a database that is logged: run USE before such statements")
 	}
 	definition, err := c.server.rows(ctx, "SHOW CREATE TABLE "+described.Quoted())
 	if err != nil {
@@ -258,34 +273,43 @@ func (c *capture) checkDefinition(t *table, ts tokens) error {
 	for len(ts) > 0 && !ts[0].is("(") {
 		ts.next()
 	}
-	parts := ts.skip().split()
+	body := ts.skip()
 	if ts.seek("WITH", "SYSTEM", "VERSIONING") {
 		return errors.New("it is system-versioned, so the log has its history too: run ALTER TABLE with DROP SYSTEM " +
 			"VERSIONING")
 	}
-	for _, part := range parts {
+	for _, part := range body.split() {
 		if rest := part; rest.seek("COMPRESSED") {
 			return fmt.Errorf("column %s is COMPRESSED, which cannot be read from the log: remove that", part[0].text)
 		}
-		if !part.accept("CONSTRAINT") || c.server.variables["innodb_native_foreign_keys"] == "OFF" {
-			continue
-		}
-		name := part.next()
-		acts := func(event string) bool {
-			rest := part
-			return rest.seek("ON", event) && rest.acceptAny("CASCADE", "SET")
-		}
-		if acts("DELETE") && !c.config.Tables[t.reader].AllowsUnlogged {
-			return fmt.Errorf("its foreign key %s has ON DELETE CASCADE or SET NULL, and this server does not log the "+
-				"rows that such a key changes: remove the clause, use MySQL 9.6 or later, or %s", name, allowUnlogged)
-		}
-		if (acts("DELETE") || acts("UPDATE")) && !t.warned {
-			c.log.Warn("the server does not log the changes that a foreign key cascades", "table", t.String(),
-				"constraint", name)
-			t.warned = true
-		}
+	}
+	if cascades(body, "UPDATE") && !c.server.logsCascades() {
+		c.warn(t, "the server does not log the changes of a foreign key with ON UPDATE CASCADE or SET NULL")
+	}
+	if cascades(body, "DELETE") {
+		return c.missCascades(t)
 	}
 	return nil
+}
+
+func (c *capture) missCascades(t *table) error {
+	switch {
+	case c.server.logsCascades():
+	case c.config.Tables[t.reader].AllowsUnlogged:
+		c.warn(t, "the server does not log the changes of a foreign key with ON DELETE CASCADE or SET NULL")
+	default:
+		return fmt.Errorf("it has a foreign key with ON DELETE CASCADE or SET NULL, and this server does not log the "+
+			"rows that such a key changes: remove the clause, use MySQL 9.6 or later, or %s", allowUnlogged)
+	}
+	return nil
+}
+
+// warn logs each message about a table once.
+func (c *capture) warn(t *table, message string) {
+	if !slices.Contains(t.warnings, message) {
+		t.warnings = append(t.warnings, message)
+		c.log.Warn(message, "table", t.String())
+	}
 }
 
 // Describe returns the first table that a reader selects.
