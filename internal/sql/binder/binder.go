@@ -134,6 +134,10 @@ func (b *Binder) survey(plans ...*logical.Node) *logical.Ties {
 	for _, n := range plans {
 		b.spendOnPlan(n, true)
 	}
+	if at, found := logical.RepeatedRandom(plans...); found {
+		b.settings.Warn(at, "the rows with this random value are read more than once, and each reader may get another "+
+			"value for the same row: write them to a table first, or compute the value from the row's columns")
+	}
 	return logical.FindTies(b.settings.Batch, plans...)
 }
 

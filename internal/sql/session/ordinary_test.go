@@ -43,6 +43,28 @@ func TestEachTableHasItsOwnSlots(t *testing.T) {
 	}
 }
 
+func TestRandomValuesThatAreReadTwiceWarn(t *testing.T) {
+	const tables = `CREATE TABLE e (id INT) WITH ('connector' = 'datagen', 'number-of-rows' = '3');
+		CREATE TABLE o (u STRING) WITH ('connector' = 'blackhole');
+		CREATE VIEW v AS SELECT id, UUID() AS u FROM e;`
+	for statement, warns := range map[string]bool{
+		"SELECT u, u FROM v WHERE u > 'a'":                                                                           false,
+		"SELECT RAND() FROM e UNION ALL SELECT RAND() FROM e":                                                        false,
+		"SELECT v.u FROM v JOIN e ON v.id = e.id":                                                                    false,
+		"SELECT a.u = b.u FROM v a JOIN v b ON a.id = b.id":                                                          true,
+		"WITH w AS (SELECT RAND() FROM e) SELECT 1 FROM w, w x":                                                      true,
+		"EXECUTE STATEMENT SET BEGIN INSERT INTO o SELECT u FROM v; INSERT INTO o SELECT u FROM v WHERE id > 1; END": true,
+	} {
+		warned := false
+		_, err := session.NewPlan(session.Script{Text: []byte(tables + statement)}, nil, func(text string) {
+			warned = warned || strings.Contains(text, "random value")
+		})
+		if err != nil || warned != warns {
+			t.Errorf("%s: error %v, warning %t", statement, err, warned)
+		}
+	}
+}
+
 func TestConditionsThatDoNotFollowTheClockWarn(t *testing.T) {
 	const (
 		table  = "CREATE MATERIALIZED TABLE m AS SELECT "
