@@ -31,6 +31,7 @@ func (s reader) staging(c *staging) {
 	s.enum("execution.batch-shuffle-mode", &c.shuffleMode, graph.AllExchangesBlocking, graph.AllExchangesPipelined,
 		hybrid+"FULL", hybrid+"SELECTIVE")
 	if strings.HasPrefix(c.shuffleMode, hybrid) {
+		s.plan.Warn("execution.batch-shuffle-mode: there is no hybrid shuffle, so the exchanges are blocking")
 		c.shuffleMode = graph.AllExchangesBlocking
 	}
 	_, chosen := s.settings[conf.ParallelismDefault.Key]

@@ -130,10 +130,11 @@ func checkSource(was, now *Operator) []Finding {
 			"give the table another name", was.Connector, now.Connector)}}}
 	case was.ReadWith != now.ReadWith && was.ReadWith == "":
 		return []Finding{{state, Refused, []string{fmt.Sprintf("it is the table's own, and the table would share that of "+
-			"%s now: declare this table first, or keep the former 'slot.name' of each", now.ReadWith)}}}
+			"%s now: declare this table first, or for PostgreSQL keep the former 'slot.name' of each",
+			now.ReadWith)}}}
 	case was.ReadWith != now.ReadWith:
 		return []Finding{{state, Refused, []string{fmt.Sprintf("it is stored with table %s: keep reading that table "+
-			"with the same 'slot.name', and declare it before the others", was.ReadWith)}}}
+			"with the same connection options, and declare it before the others", was.ReadWith)}}}
 	default:
 		return []Finding{{state, Kept, nil}}
 	}

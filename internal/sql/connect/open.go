@@ -95,6 +95,8 @@ func OpenSource(t *Table, columns []int) (*Source, error) {
 	}
 	if src.Parallelism == 0 {
 		src.Parallelism = o.scanParallelism
+	} else if o.scanParallelism > src.Parallelism {
+		o.Warnf("'scan.parallelism' has no effect, because this table is read with parallelism %d", src.Parallelism)
 	}
 	if src.Watermarks = o.watermarks; src.Watermarks != nil && src.Messages != nil {
 		return nil, option.Errorf("", "the options 'scan.watermark.*' are not for the connector %s: set them where the "+

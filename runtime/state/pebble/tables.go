@@ -131,7 +131,10 @@ func (s *Store) borrow() int64 {
 		return 0
 	}
 	bytes := s.disk.lend()
-	s.refused = bytes == 0
+	if s.refused = bytes == 0; s.refused {
+		s.disk.cfg.Log.Warn("the keys of a subtask have outgrown the memory for state on disk, so further ones are " +
+			"several times slower: raise taskmanager.memory.managed.size")
+	}
 	s.borrowed += bytes
 	s.lend(-int(bytes))
 	return bytes
