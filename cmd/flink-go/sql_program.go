@@ -15,7 +15,6 @@ import (
 	"github.com/flink-go/flink-go/internal/client/sqlcluster"
 	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/plannerversion"
-	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/session"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
@@ -89,7 +88,7 @@ func (a *app) withScript(
 		return usage("%s changes the catalog of the cluster: do that with flink-go sql or sql apply.", script.Name)
 	}
 	for _, v := range plan.ExternalChanges() {
-		if v.Action == sqljob.DropTable || v.Action == sqljob.DropDatabase {
+		if v.Drops() {
 			return usage("%s would %s while the job still runs: do that with flink-go sql.", script.Name,
 				printable(v.String()))
 		}

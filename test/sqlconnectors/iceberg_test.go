@@ -327,21 +327,28 @@ func TestIcebergStatementsOfAProgramRunOnlyInItsClient(t *testing.T) {
 		job.Main("copy", func(env *stream.Env) { table.NewEnv(env).Exec(statements) })
 	}
 	l := newLake(t, "CREATE TABLE t (n INT)")
-	statements := strings.Split(l.use, " SET ")[0] + "CREATE TABLE u LIKE t; INSERT INTO u SELECT * FROM t"
-	plan := func(environ ...string) (g graph.JobGraph) {
+	plan := func(statements string, environ ...string) (g graph.JobGraph, _ error) {
+		var stderr strings.Builder
+		statements = strings.Split(l.use, " SET ")[0] + statements
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-		cmd.Env, cmd.Stderr = append(append(environ, "ICEBERG_STATEMENTS="+statements), jobbinary.Plan()...), os.Stderr
+		cmd.Env, cmd.Stderr = append(append(environ, "ICEBERG_STATEMENTS="+statements), jobbinary.Plan()...), &stderr
 		text, err := jobbinary.ReadPlan(t.Context(), cmd, jobbinary.PlanOptions{MaxBytes: 1 << 20})
-		must(t, err)
-		must(t, json.Unmarshal(text, &g))
-		return g
+		if err != nil {
+			return g, fmt.Errorf("%w: %s", err, &stderr)
+		}
+		return g, json.Unmarshal(text, &g)
 	}
-	client := plan()
+	const copies = "CREATE TABLE u LIKE t; INSERT INTO u SELECT * FROM t"
+	client, err := plan(copies)
+	must(t, err)
 	l.run("DROP TABLE u; ALTER TABLE t ADD m INT")
 	environ, err := shipped.Environ(&client.Program, t.TempDir())
 	must(t, err)
-	if worker := plan(environ...); worker.Hash != client.Hash {
-		t.Errorf("the worker has the graph %+v, and the client %+v", worker.Vertices, client.Vertices)
+	if worker, err := plan(copies, environ...); err != nil || worker.Hash != client.Hash {
+		t.Errorf("the worker has the graph %+v, and the client %+v: %v", worker.Vertices, client.Vertices, err)
+	}
+	if _, err := plan("DROP TABLE t"); !strings.Contains(fmt.Sprint(err), "only being planned") {
+		t.Errorf("planning a DROP gives %v", err)
 	}
 	l.run("SHOW TABLES", "+I t")
 }

@@ -37,6 +37,9 @@ const (
 	DropTable      VisitAction = "drop table"
 )
 
+// Drops reports whether the visit removes a table or a database.
+func (v Visit) Drops() bool { return v.Action == DropTable || v.Action == DropDatabase }
+
 // String says what the visit does.
 func (v Visit) String() string {
 	return strings.TrimRight(fmt.Sprintf("%s %s.%s", v.Action, v.Database, v.Table), " .")

@@ -69,7 +69,7 @@ func (x *visitor) Ask(q sqljob.Visit) (answer string, err error) {
 			continue
 		}
 		names = slices.DeleteFunc(names, func(other string) bool { return other == name })
-		if v.Action != sqljob.DropDatabase && v.Action != sqljob.DropTable {
+		if !v.Drops() {
 			names = append(names, name)
 		}
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
+	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/internal/control/plannerversion"
@@ -70,7 +72,13 @@ func (p *Program) plan() *plan.Plan { return (*plan.Plan)(p.env) }
 
 // visitOnce makes a visit only in the first process that builds the job. The others get its answer.
 func (p *Program) visitOnce(key string, v sqljob.Visit) (string, error) {
-	visit := func() (string, error) { return Visit(context.Background(), v) }
+	visit := func() (string, error) {
+		if v.Drops() && os.Getenv(job.EnvRole) == "plan" {
+			return "", fmt.Errorf("the program is only being planned, as for a check or an upgrade, so it cannot %s: do "+
+				"that with flink-go sql", v)
+		}
+		return Visit(context.Background(), v)
+	}
 	if once := p.plan().Once; once != nil {
 		return once(key, visit)
 	}
