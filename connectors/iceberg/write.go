@@ -13,7 +13,7 @@ import (
 )
 
 // Append adds each record to a table, exactly once. Each checkpoint makes one commit for all subtasks, and so does the
-// end of a bounded input. If the table has identifier fields, a record replaces the row that has its key.
+// end of a bounded input. A table with identifier fields gets upserts, for which Append needs parallelism 1.
 //
 // The sink creates a missing table and its namespace, and adds missing columns. A field without a tag then gets a name
 // such as customer_id. Pointers, slices and maps make columns that may be null. The sink also merges its small files,

@@ -21,8 +21,13 @@ import (
 	"github.com/flink-go/flink-go/internal/sys/retry"
 )
 
-// ownSnapshot is the entry in the summary of each snapshot that a sink has made. It has the run.
-const ownSnapshot = "flink-go.run"
+// Entries in the summary of a snapshot. The first marks all that a sink has made, and the others those of a checkpoint.
+const (
+	runEntry        = "flink-go.run"
+	stampEntry      = "flink-go.stamp"
+	checkpointEntry = "flink-go.checkpoint"
+	sinkEntry       = "flink-go.operator-id"
+)
 
 // collector is the sink that reads what the writers have staged. Only its committer is used on another goroutine.
 type collector struct {
@@ -37,8 +42,9 @@ type committer struct {
 	log     *slog.Logger
 	index   *index // nil before the first transaction with a key
 	metrics struct{ lastCommit, duration, commits, rows, files, deletes, keys, maintenanceFailures atomic.Int64 }
-	// mayDrop says that the restored transactions were committed before a stop, or that the user accepts their loss.
-	mayDrop bool
+	sink    string // the ID of its operator
+	// stopped says that the restored transactions were committed before a stop, and acceptsLoss that they may be dropped.
+	stopped, acceptsLoss bool
 
 	// unrecorded has the transactions that changed nothing, and so made no commit. Until the next one puts them into the
 	// ledger, a restore repeats them, for which their files stay.
@@ -57,8 +63,11 @@ func openCommitter(ctx *stream.RuntimeContext, config *Config) (operators.Writer
 		return nil, err
 	}
 	c := newCollector(t, ctx.Log())
-	restored := function.Operator(ctx).Restored
-	c.mayDrop = restored != nil && (restored.Stopped || restored.AllowNonRestored)
+	c.sink = ctx.OperatorID().String()
+	if restored := function.Operator(ctx).Restored; restored != nil {
+		c.stopped, c.acceptsLoss = restored.Stopped, restored.AllowNonRestored
+		c.warnOfLaterCommits(restored.Checkpoint)
+	}
 	m := &c.metrics
 	m.lastCommit.Store(time.Now().UnixMilli())
 	ctx.Gauge("elapsedSecondsSinceLastSuccessfulCommit", func() float64 {
@@ -160,18 +169,22 @@ func (c *committer) commit(ctx context.Context, tx *transaction, checkpoint int6
 	if err != nil {
 		return stream.Permanent(fmt.Errorf("its property %s is damaged: restore its value: %w", property, err))
 	}
-	switch committed, known := l.lookUp(tx); {
-	case tx.Table != c.table.UUID:
-		return c.drop("the checkpoint has rows for another table, or for one that was dropped")
-	case !known && tx.Run != c.run:
-		return c.drop("the checkpoint is so old that the table no longer tells whether its last rows were committed")
-	case committed:
+	committed, known := l.lookUp(tx)
+	if tx.Run != c.run {
+		if skips, err := c.checkRestored(ctx, tx, committed, known); skips || err != nil {
+			return err
+		}
+	}
+	if committed {
 		c.deleteFiles(ctx, filesOf(tx.Staged, stagedDeletions))
 		return nil
 	}
 	covered := append(c.unrecorded, tx)
 	change := iceberg.Change{
-		Summary:    map[string]string{ownSnapshot: c.run, "flink-go.checkpoint": strconv.FormatInt(checkpoint, 10)},
+		Summary: map[string]string{
+			runEntry: tx.Run, stampEntry: strconv.FormatInt(tx.Stamp, 10), checkpointEntry: strconv.FormatInt(checkpoint, 10),
+			sinkEntry: c.sink,
+		},
 		Properties: map[string]string{property: l.with(covered)},
 	}
 	if err := c.apply(ctx, tx, &change); err != nil {
@@ -194,15 +207,6 @@ func (c *committer) commit(ctx context.Context, tx *transaction, checkpoint int6
 	return nil
 }
 
-// drop gives up a restored transaction, if that is allowed.
-func (c *committer) drop(reason string) error {
-	if !c.mayDrop {
-		return stream.Permanent(errors.New(reason + ": to go on without them, allow state that is not restored"))
-	}
-	c.log.Warn("restored transaction is not committed again", "reason", reason)
-	return nil
-}
-
 // apply fills a change with a transaction, and commits it.
 func (c *committer) apply(ctx context.Context, tx *transaction, change *iceberg.Change) error {
 	steps, replaces, err := c.replacement(tx)
@@ -222,24 +226,8 @@ func (c *committer) apply(ctx context.Context, tx *transaction, change *iceberg.
 	if tx.Key != nil {
 		return c.upsert(ctx, tx.Key, kept, steps, change)
 	}
-	if change.Add = filesOf(steps, stagedRows); tx.Run != c.run {
-		if err := c.checkExist(ctx, change.Add); err != nil {
-			return err
-		}
-	}
+	change.Add = filesOf(steps, stagedRows)
 	return c.send(ctx, change)
-}
-
-// checkExist keeps files out of the table that were removed as orphans while the job was down.
-func (c *committer) checkExist(ctx context.Context, files []iceberg.DataFile) error {
-	for _, f := range files {
-		r, err := c.table.OpenFile(ctx, f.Path)
-		if err != nil {
-			return fmt.Errorf("open a file that the checkpoint has yet to commit: %w", err)
-		}
-		r.Close()
-	}
-	return nil
 }
 
 func (c *committer) upsert(

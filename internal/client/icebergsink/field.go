@@ -2,6 +2,8 @@ package icebergsink
 
 import (
 	"fmt"
+	"strings"
+	"unicode"
 
 	ice "github.com/apache/iceberg-go"
 	"github.com/parquet-go/parquet-go"
@@ -80,7 +82,11 @@ func (s *shape) place(stored ice.NestedField, path string, repetition, definitio
 	case *ice.StructType:
 		var group parquetfile.OrderedGroup
 		for i, part := range t.FieldList {
-			group.Add(part.Name, nodes[i])
+			name := storedName(part.Name)
+			for group.Group[name] != nil {
+				name += "_"
+			}
+			group.Add(name, nodes[i])
 		}
 		node = group
 	case *ice.ListType:
@@ -104,4 +110,20 @@ func (s *shape) place(stored ice.NestedField, path string, repetition, definitio
 		node = parquet.FieldID(node, stored.ID)
 	}
 	return f, node, nil
+}
+
+// storedName escapes the name of a Parquet column as Java's writer does. PyIceberg's filters rely on that.
+func storedName(name string) string {
+	var b strings.Builder
+	for i, r := range name {
+		switch {
+		case unicode.IsDigit(r) && i == 0:
+			fmt.Fprintf(&b, "_%c", r)
+		case unicode.IsDigit(r) || unicode.IsLetter(r) || r == '_':
+			b.WriteRune(r)
+		default:
+			fmt.Fprintf(&b, "_x%X", r)
+		}
+	}
+	return b.String()
 }

@@ -253,10 +253,25 @@ func TestTablesFollowTheirRecords(t *testing.T) {
 	l.refuses(l.run(func(env *stream.Env) {
 		stream.To(stream.From(env, datagen.Generate(func(uint64) second { return second{} })), iceberg.Append[second](l.catalog, l.name))
 	}), "set execution.checkpointing.interval")
+	l.refuses(l.run(func(env *stream.Env) {
+		stream.To(stream.From(env, collection.Of(second{})), iceberg.Append[second](l.catalog, l.name)).Parallelism(2)
+	}), "or use Upsert")
 	l.has(want...)
 	old := iceberg.Properties(map[string]string{"format-version": "1"})
 	l.must(write(l, iceberg.Append[event](l.catalog, l.name+"1", old), event{1, 1}))
 	l.refuses(write(l, iceberg.Upsert[event](l.catalog, l.name+"1", []string{"id"}), event{}), "set its property format-version")
+}
+
+func TestOddNames(t *testing.T) {
+	type odd struct {
+		A string `iceberg:"a b.c"`
+		B string `iceberg:"1ü"`
+	}
+	l := newLake(t)
+	l.must(write(l, iceberg.Upsert[odd](l.catalog, l.name, []string{"a b.c"}, iceberg.PartitionBy("a b.c")), odd{"x", "y"}))
+	l.Want(t, l.name, icebergtest.Rows(t, []any{"x", "y"}))
+	l.Python(t, l.name, `from pyiceberg.expressions import And, EqualTo
+assert table.scan(And(EqualTo("a b.c", "x"), EqualTo("1ü", "y"))).to_arrow().num_rows == 1`)
 }
 
 func TestOverwrite(t *testing.T) {

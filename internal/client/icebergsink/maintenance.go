@@ -62,7 +62,7 @@ func (c *committer) expire(ctx context.Context) error {
 		return nil
 	}
 	c.expiredAt = time.Now()
-	own := func(s *iceberg.Snapshot) bool { return s.Summary[ownSnapshot] != "" }
+	own := func(s *iceberg.Snapshot) bool { return s.Summary[runEntry] != "" }
 	t, err := c.table.Expire(ctx, c.expiredAt, retention, own)
 	if t != nil {
 		c.table = t
@@ -129,7 +129,7 @@ func (c *committer) compact(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	change := iceberg.Change{Rewrite: true, Summary: map[string]string{ownSnapshot: c.run}}
+	change := iceberg.Change{Rewrite: true, Summary: map[string]string{runEntry: c.run}}
 	merged, budget := map[string]iceberg.Task{}, roundFiles*l.fileBytes
 	for _, group := range chooseMerges(tasks, l.fileBytes, c.table.LastSequence) {
 		if budget < 0 {

@@ -5,7 +5,6 @@ package icebergsink
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -177,6 +176,7 @@ func (w *world) start(parallelism int) {
 		w.writers = append(w.writers, must(newWriter(w.t.Context(), must(open(w.t.Context(), w.config)), parallelism)))
 	}
 	w.collector = newCollector(must(open(w.t.Context(), w.config)), slog.New(slog.NewTextHandler(w.t.Output(), nil)))
+	w.collector.sink = "sink"
 }
 
 func (w *world) stop() {
@@ -511,9 +511,42 @@ func TestLimitsAreEnforced(t *testing.T) {
 	check(w.Catalog(t).Drop(t.Context(), w.config.Table, true))
 	w.start(1)
 	wantPermanent(t, w.try(state[0]), "one that was dropped")
-	w.collector.mayDrop = true
+	w.collector.acceptsLoss = true
 	w.commit(state...)
 	icebergtest.Equal(t, "Java", w.Java(t, w.name), nil)
+}
+
+func TestRestoreOfAnOlderSavepoint(t *testing.T) {
+	w := newWorld(t, nil, nil)
+	w.start(1)
+	var states [][]*checkpointed
+	var snapshots []int64
+	for i := range int64(3) {
+		states = append(states, w.put(upserts(i, i+1, 0)...))
+		snapshots = append(snapshots, w.table().Head("").ID)
+	}
+	restore := func() (warnings string, _ error) {
+		w.start(1)
+		var log strings.Builder
+		w.collector.log = slog.New(slog.NewTextHandler(&log, nil))
+		w.collector.warnOfLaterCommits(2)
+		return log.String(), w.try(states[1][0])
+	}
+	if warnings, err := restore(); err != nil || !strings.Contains(warnings, fmt.Sprint("rollBackTo=", snapshots[1])) {
+		t.Errorf("got the warnings %q and the error %v", warnings, err)
+	}
+	w.Do(t, w.name, "rollback", icebergtest.Op{"snapshot": snapshots[1]})
+	if warnings, err := restore(); err != nil || warnings != "" {
+		t.Errorf("after the rollback, got the warnings %q and the error %v", warnings, err)
+	}
+	w.barriers = 2
+	w.put(upserts(2, 3, 0)...)
+	icebergtest.Equal(t, "Java", w.Java(t, w.name), icebergtest.Rows(t, []any{0, "k0", 0}, []any{1, "k1", 0}, []any{2, "k0", 0}))
+
+	w.Do(t, w.name, "rollback", icebergtest.Op{"snapshot": snapshots[0]})
+	w.Do(t, w.name, "append", icebergtest.Op{"rows": [][]any{{9, nil, 9}}})
+	_, err := restore()
+	wantPermanent(t, err, fmt.Sprint("which snapshot ", snapshots[1]))
 }
 
 func TestLostFilesAreNotCommitted(t *testing.T) {
@@ -524,8 +557,10 @@ func TestLostFilesAreNotCommitted(t *testing.T) {
 		state := w.barrier()
 		w.collector.deleteFiles(t.Context(), filesOf(must(decodeTransaction(state[0].Data)).Staged, stagedRows))
 		w.start(1)
-		if err := w.try(state[0]); !errors.Is(err, os.ErrNotExist) || w.table().Head("") != nil {
-			t.Errorf("key %v: got the error %v", key, err)
+		wantPermanent(t, w.try(state[0]), "perhaps as an orphan file")
+		w.collector.acceptsLoss = true
+		if check(w.collector.Commit(t.Context(), state[0].Transaction)); w.table().Head("") != nil {
+			t.Errorf("key %v: the table has a snapshot", key)
 		}
 	}
 }
