@@ -43,11 +43,12 @@ type committer struct {
 	index   *index // nil before the first transaction with a key
 	metrics struct{ lastCommit, duration, commits, rows, files, deletes, keys, maintenanceFailures atomic.Int64 }
 	sink    string // the ID of its operator
-	// stopped says that the restored transactions were committed before a stop, and acceptsLoss that they may be dropped.
+	// stopped says that the restored transactions were committed before a stop, and acceptsLoss that they may be
+	// dropped.
 	stopped, acceptsLoss bool
 
-	// unrecorded has the transactions that changed nothing, and so made no commit. Until the next one puts them into the
-	// ledger, a restore repeats them, for which their files stay.
+	// unrecorded has the transactions that changed nothing, and so made no commit. Until the next one puts them into
+	// the ledger, a restore repeats them, for which their files stay.
 	unrecorded []*transaction
 
 	added     int // files since the last look for some to merge

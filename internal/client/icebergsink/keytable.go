@@ -49,8 +49,8 @@ const (
 	prefetchKeys = 64
 )
 
-// keyTable maps keys to locations by linear probing. Unlike a Go map it can prefetch, which matters because nearly every
-// lookup misses the cache. It grows shard by shard, and so never needs its memory twice.
+// keyTable maps keys to locations by linear probing. Unlike a Go map it can prefetch, which matters because nearly
+// every lookup misses the cache. It grows shard by shard, and so never needs its memory twice.
 type keyTable struct {
 	shards [256]struct {
 		entries []keyEntry // a free one has the file 0

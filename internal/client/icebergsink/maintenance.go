@@ -15,7 +15,8 @@ import (
 	"github.com/flink-go/flink-go/internal/client/iceberg"
 )
 
-// CompactionProperty is the table property that turns the merging of files off, for tables that another engine maintains.
+// CompactionProperty is the table property that turns the merging of files off, for tables that another engine
+// maintains.
 const CompactionProperty = "write.flink-go.compaction.enabled"
 
 const (

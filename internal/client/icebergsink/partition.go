@@ -211,8 +211,8 @@ func (f *Field) months(value []byte) int64 {
 
 func floorDiv(x, y int64) int64 { return x/y + x%y>>63 }
 
-// partitionOf appends a key that is equal for the rows of one partition. Each field is a u32 of its length + 1, or 0 for
-// NULL, and its value.
+// partitionOf appends a key that is equal for the rows of one partition. Each field is a u32 of its length + 1, or 0
+// for NULL, and its value.
 func (r *Rows) partitionOf(dst []byte, fields []partitionField) []byte {
 	for _, p := range fields {
 		start := len(dst)

@@ -77,7 +77,8 @@ func (r *Rows) add(f *Field, repetition int, value []byte) {
 	r.packed = append(binary.AppendUvarint(r.packed, uint64(len(value))+1), value...)
 }
 
-// Int adds a boolean as 0 or 1, an integer, an unscaled decimal, a date in days, or a time or timestamp in microseconds.
+// Int adds a boolean as 0 or 1, an integer, an unscaled decimal, a date in days, or a time or timestamp in
+// microseconds.
 func (r *Rows) Int(f *Field, repetition int, x int64) {
 	if f.inNanos {
 		if x > math.MaxInt64/1000 || x < math.MinInt64/1000 {
@@ -162,8 +163,8 @@ func unpack(packed []byte) (value, rest []byte) {
 	return packed[4+n : end], packed[end:]
 }
 
-// rawValue has the layout of a parquet.Value, as a test checks. The library's constructors copy each value several times,
-// which took a tenth of a job's time.
+// rawValue has the layout of a parquet.Value, as a test checks. The library's constructors copy each value several
+// times, which took a tenth of a job's time.
 type rawValue struct {
 	data                   *byte
 	bits                   uint64 // or the length of data

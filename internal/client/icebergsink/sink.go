@@ -37,8 +37,8 @@ type Config struct {
 	Table   iceberg.Name
 	// Definition has the columns of the records, and as identifier fields their key. The rest is for a new table.
 	iceberg.Definition
-	// FromCatalog says that the columns are those which the table had when the job was submitted. The sink then does not
-	// create the table.
+	// FromCatalog says that the columns are those which the table had when the job was submitted. The sink then does
+	// not create the table.
 	FromCatalog bool
 	// IgnoresUnderscores matches columns apart from those, for names that are derived from Go's.
 	IgnoresUnderscores bool
