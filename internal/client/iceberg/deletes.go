@@ -18,6 +18,8 @@ import (
 	"github.com/apache/iceberg-go/puffin"
 	"github.com/google/uuid"
 	"github.com/parquet-go/parquet-go"
+
+	"github.com/flink-go/flink-go/internal/format/parquetfile"
 )
 
 // maxCachedDeletes bounds the keys and positions that are kept for later tasks. One task loads all that it needs.
@@ -298,8 +300,8 @@ var positionDeleteSchema = parquet.NewSchema("table", parquet.Group{
 
 func (t *Table) writePositions(ctx context.Context, f *DataFile, positions *roaring64.Bitmap) (err error) {
 	var out bytes.Buffer
-	w := parquet.NewWriter(&out, positionDeleteSchema, parquet.Compression(&parquet.Zstd), parquet.DataPageVersion(1),
-		parquet.WriteBufferSize(0))
+	w := parquet.NewWriter(&out, positionDeleteSchema, parquet.Compression(parquetfile.FastZstd),
+		parquet.DataPageVersion(1), parquet.WriteBufferSize(0))
 	path := []byte(f.Referenced)
 	batch, values := make([]uint64, 1024), make([]parquet.Value, 1024)
 	paths := slices.Repeat([]parquet.Value{parquet.ByteArrayValue(path)}, len(batch))

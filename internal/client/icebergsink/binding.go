@@ -83,12 +83,13 @@ func (b *binding) matchStruct(f *Field, declared []ice.NestedField) error {
 				return err
 			}
 		case slices.ContainsFunc(all, hasID):
-			return fmt.Errorf("`%s` and another declared name stand for the same column, apart from case or a renaming: "+
-				"rename one, or add it to the table", part.Name)
+			return fmt.Errorf("`%s` and another declared name stand for the same column, apart from case or a "+
+				"renaming: rename one, or add it to the table", part.Name)
 		case b.FromCatalog: // It was dropped after the job was submitted.
 			child = dropped(part.Type)
 		default:
-			return fmt.Errorf("its column `%s` was dropped: remove it from the job, or add it to the table again", part.Name)
+			return fmt.Errorf("its column `%s` was dropped: remove it from the job, or add it to the table again",
+				part.Name)
 		}
 		child.Index, f.Children = i, append(f.Children, child)
 	}
@@ -133,7 +134,9 @@ func (b *binding) idOf(parent int, name string) (id int, found bool) {
 		}
 		i := slices.IndexFunc(fields, func(f ice.NestedField) bool { return f.Name == name })
 		if i < 0 {
-			i = slices.IndexFunc(fields, func(f ice.NestedField) bool { return strings.EqualFold(plain(f.Name), plain(name)) })
+			i = slices.IndexFunc(fields, func(f ice.NestedField) bool {
+				return strings.EqualFold(plain(f.Name), plain(name))
+			})
 		}
 		if i >= 0 {
 			return fields[i].ID, true

@@ -183,8 +183,8 @@ func (c *committer) commit(ctx context.Context, tx *transaction, checkpoint int6
 	covered := append(c.unrecorded, tx)
 	change := iceberg.Change{
 		Summary: map[string]string{
-			runEntry: tx.Run, stampEntry: strconv.FormatInt(tx.Stamp, 10), checkpointEntry: strconv.FormatInt(checkpoint, 10),
-			sinkEntry: c.sink,
+			runEntry: tx.Run, stampEntry: strconv.FormatInt(tx.Stamp, 10),
+			sinkEntry: c.sink, checkpointEntry: strconv.FormatInt(checkpoint, 10),
 		},
 		Properties: map[string]string{property: l.with(covered)},
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress"
-	"github.com/parquet-go/parquet-go/compress/zstd"
 
 	"github.com/flink-go/flink-go/internal/client/iceberg"
 	"github.com/flink-go/flink-go/internal/format/parquetfile"
@@ -34,9 +33,6 @@ const (
 
 func isOwn(f *iceberg.DataFile) bool { return strings.HasPrefix(path.Base(f.Path), filePrefix) }
 
-// fastZstd compresses almost as well as the default level, in about half the time.
-var fastZstd = &zstd.Codec{Level: zstd.SpeedFastest}
-
 // layout is how the table's properties want files to be written.
 type layout struct {
 	codec                    compress.Codec
@@ -46,12 +42,13 @@ type layout struct {
 func (t *target) layout() (l layout, err error) {
 	switch name := strings.ToUpper(t.property(CompressionProperty, "zstd")); name {
 	case "ZSTD":
-		l.codec = fastZstd
+		l.codec = parquetfile.FastZstd
 	case "LZ4":
 		l.codec = &parquet.Lz4Raw
 	default:
 		if l.codec = parquetfile.Codecs[name]; l.codec == nil {
-			return l, fmt.Errorf("%s is %q: set it to zstd, snappy, gzip, brotli, lz4 or uncompressed", CompressionProperty, name)
+			return l, fmt.Errorf("%s is %q: set it to zstd, snappy, gzip, brotli, lz4 or uncompressed",
+				CompressionProperty, name)
 		}
 	}
 	if t.table.Properties["encryption.key-id"] != "" {
@@ -90,8 +87,9 @@ func (t *target) createFile(ctx context.Context, s *shape, spec int, partition [
 	if err != nil {
 		return nil, err
 	}
-	f := &dataFile{layout: l, shape: s, batch: make([][]parquet.Value, len(s.leaves)), nans: make([]int64, len(s.leaves))}
-	f.Path, f.Spec, f.Partition = t.table.DataLocation(filePrefix+strings.ToLower(rand.Text())+".parquet"), spec, partition
+	f := &dataFile{layout: l, shape: s, batch: make([][]parquet.Value, len(s.leaves))}
+	f.nans, f.Spec, f.Partition = make([]int64, len(s.leaves)), spec, partition
+	f.Path = t.table.DataLocation(filePrefix + strings.ToLower(rand.Text()) + ".parquet")
 	if f.out, err = t.table.CreateFile(ctx, f.Path); err != nil {
 		return nil, err
 	}
@@ -101,7 +99,8 @@ func (t *target) createFile(ctx context.Context, s *shape, spec int, partition [
 		parquet.DataPageStatistics(false),
 	}
 	for column, name := range s.parquet.Columns() {
-		if leaf := s.leaves[column]; leaf.kind == parquet.ByteArray && !leaf.isText { // Bounds would repeat whole blobs.
+		// Bounds would repeat whole blobs.
+		if leaf := s.leaves[column]; leaf.kind == parquet.ByteArray && !leaf.isText {
 			options = append(options, parquet.SkipPageBounds(name...))
 		}
 	}

@@ -61,7 +61,9 @@ func newIndex(key []ice.NestedField, memory int64) *index {
 // sameDeletes reports whether two lists have the same delete files, in any order.
 func sameDeletes(a, b []iceberg.DataFile) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(f iceberg.DataFile) bool {
-		return !slices.ContainsFunc(b, func(g iceberg.DataFile) bool { return f.Path == g.Path && f.Offset == g.Offset })
+		return !slices.ContainsFunc(b, func(g iceberg.DataFile) bool {
+			return f.Path == g.Path && f.Offset == g.Offset
+		})
 	})
 }
 

@@ -95,8 +95,10 @@ func (f failing) Process(ctx *stream.Context[stream.NoKey, event], e event) erro
 func TestJobsWriteExactlyOnce(t *testing.T) {
 	const records, keys = 3000, 700
 	for name, configure := range map[string]func(*stream.Env){
-		"aligned":      func(env *stream.Env) { env.Checkpointing(stream.Every(40 * time.Millisecond)) },
-		"unaligned":    func(env *stream.Env) { env.Checkpointing(stream.Every(40*time.Millisecond), stream.Unaligned(0)) },
+		"aligned": func(env *stream.Env) { env.Checkpointing(stream.Every(40 * time.Millisecond)) },
+		"unaligned": func(env *stream.Env) {
+			env.Checkpointing(stream.Every(40*time.Millisecond), stream.Unaligned(0))
+		},
 		"one commit":   func(*stream.Env) {},
 		"batch stages": func(env *stream.Env) { env.RuntimeMode(stream.Batch) },
 	} {
@@ -108,7 +110,8 @@ func TestJobsWriteExactlyOnce(t *testing.T) {
 				source := stream.From(env, datagen.Generate(generate, datagen.Count(records), datagen.Rate(10_000)))
 				events := stream.Process(source.Parallelism(1), failing{failures}).Parallelism(1)
 				stream.To(events, iceberg.Append[event](l.catalog, l.name+"_log", iceberg.PartitionBy("bucket(2, id)")))
-				stream.To(events, iceberg.Upsert[event](l.catalog, l.name, []string{"id"}, iceberg.BufferMemory(20<<10)))
+				stream.To(events, iceberg.Upsert[event](l.catalog, l.name, []string{"id"},
+					iceberg.BufferMemory(20<<10)))
 			}))
 			var all [][]any
 			for n := range records {
@@ -160,40 +163,45 @@ type everything struct {
 
 // Each type is read by three engines, also after a merge, and files are found by their partitions and statistics.
 func TestTypes(t *testing.T) {
-	early, late := time.Date(1969, 12, 31, 23, 59, 59, 999_999_000, time.UTC), time.Date(2400, 2, 29, 1, 2, 3, 0, time.UTC)
+	early, late := time.Date(1969, 12, 31, 23, 59, 59, 999_999_000, time.UTC),
+		time.Date(2400, 2, 29, 1, 2, 3, 0, time.UTC)
 	long := strings.Repeat("ü", 20)
 	rows := []everything{
 		{ID: -1, Short: "-0.01", Medium: "-999999999999999999", Day: early, Local: early, At: early},
 		{
 			2, true, new(int8(-128)), math.MaxUint32, 1.5, new(-2.25), "9999999.99", "7", big.NewRat(-1e18, 8), long,
-			[]byte{0, 255}, [2]byte{1, 2}, late, time.Hour + time.Microsecond, late, late, &point{1, []*string{nil, new("a")}},
+			[]byte{0, 255}, [2]byte{1, 2}, late, time.Hour + time.Microsecond, late, late,
+			&point{1, []*string{nil, new("a")}},
 			[][]int32{{}, nil, {1, 2}}, map[string][]int32{"a": {}, "b": {2, 3}},
 		},
 		{ID: 3, Short: "0", Medium: "0", Long: big.NewRat(1, 8), Text: long + "x", Day: early, Local: late, At: late},
 	}
 	const before, after = "1969-12-31T23:59:59.999999", "2400-02-29T01:02:03"
 	want := icebergtest.Rows(t,
-		[]any{-1, false, nil, 0, 0, nil, "-0.01", "-999999999999999999", nil, "", nil, "0000", "1969-12-31", "00:00:00", before,
-			before + "+00:00", nil, nil, nil},
-		[]any{2, true, -128, math.MaxUint32, 1.5, -2.25, "9999999.99", "7", "-125000000000000000.000", long, "00FF", "0102",
-			"2400-02-29", "01:00:00.000001", after, after + "+00:00", []any{1, []any{nil, "a"}}, []any{[]any{}, nil, []any{1, 2}},
+		[]any{-1, false, nil, 0, 0, nil, "-0.01", "-999999999999999999", nil, "", nil, "0000", "1969-12-31", "00:00:00",
+			before, before + "+00:00", nil, nil, nil},
+		[]any{2, true, -128, math.MaxUint32, 1.5, -2.25, "9999999.99", "7", "-125000000000000000.000", long, "00FF",
+			"0102", "2400-02-29", "01:00:00.000001", after, after + "+00:00", []any{1, []any{nil, "a"}},
+			[]any{[]any{}, nil, []any{1, 2}},
 			map[string]any{"keys": []any{"a", "b"}, "values": []any{[]any{}, []any{2, 3}}}},
 		[]any{3, false, nil, 0, 0, nil, "0.00", "0", "0.125", long + "x", nil, "0000", "1969-12-31", "00:00:00", after,
 			after + "+00:00", nil, nil, nil})
 	key := []string{"id", "text", "short", "at", "fixed"}
 	for _, partitions := range [][]string{
-		nil, {"flag", "short", "bucket(5, long)", "truncate(2, text)", "month(day)", "hour(at)", "days(local)", "small"},
+		nil, {"flag", "short", "bucket(5, long)", "truncate(2, text)", "month(day)", "hour(at)", "days(local)",
+			"small"},
 	} {
 		l := newLake(t)
-		l.must(write(l, iceberg.Upsert[everything](l.catalog, l.name, key, iceberg.PartitionBy(partitions...)), rows...))
+		l.must(write(l, iceberg.Upsert[everything](l.catalog, l.name, key, iceberg.PartitionBy(partitions...)),
+			rows...))
 		l.Want(t, l.name, want)
 		l.must(write(l, iceberg.Mirror[everything](l.catalog, l.name, key), changelog.Change[everything]{
 			Op: changelog.Update, Row: rows[2],
 		}))
 		for _, filter := range []string{
-			"id < 0", "small = -128", "wide > 0", "single > 1", "double < 0", "short < 0", "medium < 0", "long < 0", "long > 0",
-			"text = ''", "text = '" + long + "x'", "day > '2000-01-01'", "local < '1970-01-01T00:00:00'", "small is not null",
-			"at < '1970-01-01T00:00:00+00:00'", "flag = true",
+			"id < 0", "small = -128", "wide > 0", "single > 1", "double < 0", "short < 0", "medium < 0", "long < 0",
+			"long > 0", "text = ''", "text = '" + long + "x'", "day > '2000-01-01'", "local < '1970-01-01T00:00:00'",
+			"small is not null", "at < '1970-01-01T00:00:00+00:00'", "flag = true",
 		} {
 			l.Python(t, l.name, fmt.Sprintf("assert table.scan(%q).to_arrow().num_rows > 0, %[1]q", filter))
 		}
@@ -205,10 +213,12 @@ func TestTypes(t *testing.T) {
 	sink := iceberg.Append[everything](l.catalog, l.name, iceberg.BufferMemory(1),
 		iceberg.Properties(map[string]string{"write.data.path": l.S3Location()}))
 	l.must(l.run(func(env *stream.Env) {
-		stream.To(stream.Rebalance(stream.From(env, collection.From(slices.Repeat(rows, 3))).Parallelism(1)), sink).Parallelism(9)
+		stream.To(stream.Rebalance(stream.From(env, collection.From(slices.Repeat(rows, 3))).Parallelism(1)),
+			sink).Parallelism(9)
 	}))
 	l.Want(t, l.name, slices.Sorted(slices.Values(slices.Repeat(want, 3))))
-	if last := l.snapshots()[len(l.snapshots())-1].Summary; last["operation"] != "replace" || last["total-data-files"] != "1" {
+	if last := l.snapshots()[len(l.snapshots())-1].Summary; last["operation"] != "replace" ||
+		last["total-data-files"] != "1" {
 		t.Errorf("the last snapshot is %v", last)
 	}
 }
@@ -230,8 +240,10 @@ func TestTablesFollowTheirRecords(t *testing.T) {
 		UserID int32
 	}
 	l := newLake(t)
-	l.must(write(l, iceberg.Upsert[first](l.catalog, l.name, []string{"UserId"}), first{1, []inner{{1}}, new("a")}, first{2, nil, nil}))
-	l.must(write(l, iceberg.Append[second](l.catalog, l.name), second{7, []grown{{2, "b"}}, 2})) // The table's key applies.
+	l.must(write(l, iceberg.Upsert[first](l.catalog, l.name, []string{"UserId"}), first{1, []inner{{1}}, new("a")},
+		first{2, nil, nil}))
+	// The table's key applies.
+	l.must(write(l, iceberg.Append[second](l.catalog, l.name), second{7, []grown{{2, "b"}}, 2}))
 	want := [][]any{{1, []any{[]any{1, nil}}, "a", nil}, {2, []any{[]any{2, "b"}}, nil, 7}}
 	l.Want(t, l.name, icebergtest.Rows(t, want...))
 
@@ -242,16 +254,20 @@ func TestTablesFollowTheirRecords(t *testing.T) {
 		Note   string
 	}
 	l.refuses(write(l, iceberg.Append[keyless](l.catalog, l.name), keyless{}), "`UserId` is required")
-	l.refuses(write(l, iceberg.Append[text](l.catalog, l.name), text{}), "has the type long, which cannot hold a string")
+	l.refuses(write(l, iceberg.Append[text](l.catalog, l.name), text{}),
+		"has the type long, which cannot hold a string")
 	l.refuses(write(l, iceberg.Append[nullable](l.catalog, l.name), nullable{}), "`UserId`: it is NULL")
 	l.refuses(write(l, iceberg.Append[nullable](l.catalog, l.name), nullable{new(int64(1)), "\xff"}), "not valid UTF-8")
 	l.refuses(write(l, iceberg.Upsert[second](l.catalog, l.name, []string{"extra"}), second{}), "its key is (UserId)")
 	l.refuses(write(l, iceberg.Upsert[second](l.catalog, l.name, []string{"inner"}), second{}), "must not be nested")
 	l.refuses(write(l, iceberg.Upsert[second](l.catalog, l.name, nil), second{}), "the key has no column")
-	l.refuses(write(l, iceberg.Append[second](l.catalog, l.name, iceberg.PartitionBy("day(extra)")), second{}), "does not apply")
-	l.refuses(write(l, iceberg.Append[second](l.catalog, l.name, iceberg.PartitionBy("bucket(extra)")), second{}), "no transform")
+	l.refuses(write(l, iceberg.Append[second](l.catalog, l.name, iceberg.PartitionBy("day(extra)")), second{}),
+		"does not apply")
+	l.refuses(write(l, iceberg.Append[second](l.catalog, l.name, iceberg.PartitionBy("bucket(extra)")), second{}),
+		"no transform")
 	l.refuses(l.run(func(env *stream.Env) {
-		stream.To(stream.From(env, datagen.Generate(func(uint64) second { return second{} })), iceberg.Append[second](l.catalog, l.name))
+		stream.To(stream.From(env, datagen.Generate(func(uint64) second { return second{} })),
+			iceberg.Append[second](l.catalog, l.name))
 	}), "set execution.checkpointing.interval")
 	l.refuses(l.run(func(env *stream.Env) {
 		stream.To(stream.From(env, collection.Of(second{})), iceberg.Append[second](l.catalog, l.name)).Parallelism(2)
@@ -259,7 +275,18 @@ func TestTablesFollowTheirRecords(t *testing.T) {
 	l.has(want...)
 	old := iceberg.Properties(map[string]string{"format-version": "1"})
 	l.must(write(l, iceberg.Append[event](l.catalog, l.name+"1", old), event{1, 1}))
-	l.refuses(write(l, iceberg.Upsert[event](l.catalog, l.name+"1", []string{"id"}), event{}), "set its property format-version")
+	l.refuses(write(l, iceberg.Upsert[event](l.catalog, l.name+"1", []string{"id"}), event{}),
+		"set its property format-version")
+}
+
+func TestFloatStatistics(t *testing.T) {
+	type number struct{ X, Y float64 }
+	l, nan := newLake(t), math.NaN()
+	l.must(write(l, iceberg.Append[number](l.catalog, l.name), number{nan, nan}, number{0, nan}, number{2, nan}))
+	l.Python(t, l.name, `import struct
+f = next(iter(table.scan().plan_files())).file
+assert dict(f.nan_value_counts) == {1: 1, 2: 3}, f.nan_value_counts
+assert dict(f.lower_bounds) == {1: struct.pack("<d", -0.0)} and dict(f.upper_bounds) == {1: struct.pack("<d", 2)}`)
 }
 
 func TestOddNames(t *testing.T) {
@@ -268,7 +295,8 @@ func TestOddNames(t *testing.T) {
 		B string `iceberg:"1ü"`
 	}
 	l := newLake(t)
-	l.must(write(l, iceberg.Upsert[odd](l.catalog, l.name, []string{"a b.c"}, iceberg.PartitionBy("a b.c")), odd{"x", "y"}))
+	l.must(write(l, iceberg.Upsert[odd](l.catalog, l.name, []string{"a b.c"}, iceberg.PartitionBy("a b.c")),
+		odd{"x", "y"}))
 	l.Want(t, l.name, icebergtest.Rows(t, []any{"x", "y"}))
 	l.Python(t, l.name, `from pyiceberg.expressions import And, EqualTo
 assert table.scan(And(EqualTo("a b.c", "x"), EqualTo("1ü", "y"))).to_arrow().num_rows == 1`)
@@ -290,7 +318,8 @@ func TestOverwrite(t *testing.T) {
 	l.must(write(l, sink(iceberg.Overwrite())))
 	l.has([]any{1, 1}, []any{2, 4}, []any{3, 5})
 	l.refuses(l.run(func(env *stream.Env) {
-		stream.To(stream.From(env.Checkpointing(stream.Every(time.Second)), collection.Of(event{})), sink(iceberg.Overwrite()))
+		stream.To(stream.From(env.Checkpointing(stream.Every(time.Second)), collection.Of(event{})),
+			sink(iceberg.Overwrite()))
 	}), "overwriting needs a batch job")
 
 	l.name += "2"

@@ -80,7 +80,8 @@ func (t *keyTable) swap(key keyHash, at location) (old location) {
 		s.entries, s.used = t.rebuilt(s.entries)
 	}
 	e := find(s.entries, &key)
-	if old, *e = e.at, (keyEntry{key, at}); old.file == 0 {
+	if old, e.at = e.at, at; old.file == 0 {
+		e.key = key
 		s.used++
 	}
 	return old

@@ -107,7 +107,9 @@ func chooseMerges(tasks []iceberg.Task, fileBytes, lastSequence int64) (groups [
 	}
 	for k, files := range small {
 		// The order of writing keeps the bounds of times and increasing keys apart.
-		slices.SortStableFunc(files, func(a, b iceberg.Task) int { return cmp.Compare(a.File.Sequence, b.File.Sequence) })
+		slices.SortStableFunc(files, func(a, b iceberg.Task) int {
+			return cmp.Compare(a.File.Sequence, b.File.Sequence)
+		})
 		for len(files) >= sizeClasses[k.size].files {
 			n := 0
 			for total := int64(0); n < len(files) && total < fileBytes; n++ {

@@ -32,7 +32,8 @@ import (
 
 func TestMain(m *testing.M) {
 	// The tests' keys come from the catalog's properties. The SDK must not look for others.
-	for _, entry := range []string{"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=no", "AWS_SECRET_ACCESS_KEY=no"} {
+	for _, entry := range []string{"AWS_EC2_METADATA_DISABLED=true", "AWS_ACCESS_KEY_ID=no",
+		"AWS_SECRET_ACCESS_KEY=no"} {
 		name, value, _ := strings.Cut(entry, "=")
 		_ = os.Setenv(name, value)
 	}
@@ -87,11 +88,12 @@ func newWorld(t *testing.T, key []string, partitions []string, properties ...str
 	t.Cleanup(proxy.Close)
 	w.record = must(NewRecord(reflect.TypeFor[item](), key))
 	w.config = &Config{
-		Catalog: iceberg.Config{Properties: map[string]string{"uri": proxy.URL}}, Table: must(iceberg.ParseName(w.name)),
+		Catalog: iceberg.Config{Properties: map[string]string{"uri": proxy.URL}},
+		Table:   must(iceberg.ParseName(w.name)),
 		Definition: iceberg.Definition{
 			Schema: w.record.Schema, Spec: must(w.record.Spec(partitions)), Properties: map[string]string{},
 		},
-		BufferMemory: DefaultBufferMemory, IndexMemory: DefaultIndexMemory,
+		BufferMemory: defaultBufferMemory, IndexMemory: defaultIndexMemory,
 	}
 	for pair := range slices.Chunk(properties, 2) {
 		w.config.Properties[pair[0]] = pair[1]
@@ -311,7 +313,7 @@ func (g *generator) run(steps int) {
 	var pending, completed []*checkpointed // the committer's state now, and in the last complete checkpoint
 	var savepoints [][]*checkpointed
 	restore := func(state []*checkpointed) {
-		g.config.BufferMemory = []int64{1500, DefaultBufferMemory}[g.IntN(2)]
+		g.config.BufferMemory = []int64{1500, defaultBufferMemory}[g.IntN(2)]
 		g.start(1 + g.IntN(3))
 		pending, completed = state, state
 	}
@@ -399,7 +401,8 @@ func TestTableStaysSmall(t *testing.T) {
 		for i := range int64(12) {
 			w.put(upserts(manyDeletes+2*i, manyDeletes+2*i+4, i+2)...)
 			for _, f := range w.files() {
-				if len(f.Deletes) > 2 || slices.ContainsFunc(f.Deletes, func(d iceberg.DataFile) bool { return d.Referenced == "" }) {
+				if len(f.Deletes) > 2 || slices.ContainsFunc(f.Deletes,
+					func(d iceberg.DataFile) bool { return d.Referenced == "" }) {
 					t.Fatalf("a data file has the deletes %+v", f.Deletes)
 				}
 			}
@@ -425,8 +428,8 @@ func TestTableStaysSmall(t *testing.T) {
 		}
 		stored := must(os.ReadDir(strings.TrimPrefix(c.table.DataLocation(""), "file:")))
 		if len(files) > 2*mergeFiles || len(stored) != len(needed) || c.index.live != 2*manyDeletes {
-			t.Errorf("format %s: %d data files; %d of %d stored files are needed; %d keys", version, len(files), len(needed),
-				len(stored), c.index.live)
+			t.Errorf("format %s: %d data files; %d of %d stored files are needed; %d keys", version, len(files),
+				len(needed), len(stored), c.index.live)
 		}
 	}
 }
@@ -541,7 +544,8 @@ func TestRestoreOfAnOlderSavepoint(t *testing.T) {
 	}
 	w.barriers = 2
 	w.put(upserts(2, 3, 0)...)
-	icebergtest.Equal(t, "Java", w.Java(t, w.name), icebergtest.Rows(t, []any{0, "k0", 0}, []any{1, "k1", 0}, []any{2, "k0", 0}))
+	icebergtest.Equal(t, "Java", w.Java(t, w.name), icebergtest.Rows(t, []any{0, "k0", 0}, []any{1, "k1", 0},
+		[]any{2, "k0", 0}))
 
 	w.Do(t, w.name, "rollback", icebergtest.Op{"snapshot": snapshots[0]})
 	w.Do(t, w.name, "append", icebergtest.Op{"rows": [][]any{{9, nil, 9}}})
@@ -572,7 +576,8 @@ func TestManyPartitions(t *testing.T) {
 	w.start(1)
 	for _, c := range upserts(0, 6000, 0) {
 		w.write(c)
-		if writer := w.writers[0]; writer.open > maxOpenFiles || int64(len(writer.rows.packed)) > w.config.BufferMemory {
+		if writer := w.writers[0]; writer.open > maxOpenFiles ||
+			int64(len(writer.rows.packed)) > w.config.BufferMemory {
 			t.Fatalf("%d open files and %d bytes", writer.open, len(writer.rows.packed))
 		}
 	}

@@ -41,9 +41,8 @@ func (c *committer) replacement(tx *transaction) ([]staged, selection, error) {
 	}
 	return tx.Staged, func(f *iceberg.DataFile) (bool, error) {
 		if f.Spec != spec.ID() {
-			return false, errors.New("it has files with an earlier partitioning, which may hold rows of the partitions " +
-				"to overwrite: rewrite them with another engine first, such as by Spark's " +
-				"rewrite_data_files")
+			return false, errors.New("it has files with an earlier partitioning, which may hold rows of the " +
+				"partitions to overwrite: first rewrite them, for example with Spark's rewrite_data_files")
 		}
 		return partitions[f.PartitionKey()], nil
 	}, nil

@@ -39,7 +39,8 @@ func NewSpec(schema *ice.Schema, terms []PartitionTerm) (*ice.PartitionSpec, err
 		}
 		transform, err := ice.ParseTransform(text)
 		if _, unknown := transform.(ice.UnknownTransform); err != nil || unknown {
-			return nil, fmt.Errorf("%s is no transform: use year, month, day or hour, or bucket or truncate with a width", text)
+			return nil, fmt.Errorf("%s is no transform: use year, month, day or hour, or bucket or truncate "+
+				"with a width", text)
 		}
 		column, found := schema.FindFieldByName(p.Column)
 		if !found {
@@ -79,7 +80,8 @@ func partitionFields(spec *ice.PartitionSpec, s *shape) (fields []partitionField
 			t = transformOf(p.Transform, s.leaves[column])
 		}
 		if t == nil {
-			return nil, fmt.Errorf("the partition field `%s` with the transform %s cannot be computed", p.Name, p.Transform)
+			return nil, fmt.Errorf("the partition field `%s` with the transform %s cannot be computed", p.Name,
+				p.Transform)
 		}
 		fields = append(fields, partitionField{column, t})
 	}

@@ -52,7 +52,8 @@ func NewRecord(t reflect.Type, key []string) (*Record, error) {
 		}
 		f := root.children[i]
 		if f.encode == nil || f.Type.Kind() == reflect.Pointer || reflect.Zero(f.Type).CanFloat() {
-			return nil, fmt.Errorf("the key %q has the type %s: it must not be nested, a pointer or a float", name, f.Type)
+			return nil, fmt.Errorf("the key %q has the type %s: it must not be nested, a pointer or a float", name,
+				f.Type)
 		}
 		fields[i].Required = true
 		r.key, identifiers = append(r.key, f), append(identifiers, fields[i].ID)

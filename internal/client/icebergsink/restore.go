@@ -39,7 +39,8 @@ func (c *committer) checkRestored(ctx context.Context, tx *transaction, committe
 	case problem == "":
 		return false, nil
 	case !c.acceptsLoss:
-		return false, stream.Permanent(errors.New(problem + ": to go on without those rows, allow state that is not restored"))
+		return false, stream.Permanent(errors.New(problem + ": to go on without those rows, allow state that is " +
+			"not restored"))
 	}
 	drops.Notice(c.log, "restored transaction is not committed", "reason", problem)
 	return true, nil
@@ -99,8 +100,8 @@ func (c *committer) warnOfLaterCommits(checkpoint int64) {
 		oldest = s
 	}
 	if oldest != nil {
-		drops.Notice(c.log, "the table has commits of later checkpoints than the restored one, so their input is written "+
-			"again: to avoid repeated rows, roll the table back and restore again", "checkpoint", checkpoint,
-			"rollBackTo", oldest.Parent)
+		drops.Notice(c.log, "the table has commits of later checkpoints than the restored one, so their input is "+
+			"written again: to avoid repeated rows, roll the table back and restore again",
+			"checkpoint", checkpoint, "rollBackTo", oldest.Parent)
 	}
 }

@@ -22,14 +22,11 @@ import (
 	"github.com/flink-go/flink-go/internal/engine/plan"
 )
 
-// Defaults of Config.
 const (
-	DefaultBufferMemory = 64 << 20
-	DefaultIndexMemory  = 2 << 30
+	defaultBufferMemory = 64 << 20
+	maxBufferMemory     = 16 << 30 // keeps the numbers of the buffered rows within 32 bits
+	defaultIndexMemory  = 2 << 30
 )
-
-// maxBufferMemory keeps the numbers of the buffered rows within 32 bits.
-const maxBufferMemory = 16 << 30
 
 // Config describes a sink.
 type Config struct {
@@ -60,9 +57,10 @@ type Config struct {
 
 // New returns a sink. encode adds the rows of a record, which it borrows.
 func New[T any](c Config, encode func(v *T, rows *Rows) error) stream.Sink[T] {
-	c.BufferMemory, c.IndexMemory = cmp.Or(c.BufferMemory, DefaultBufferMemory), cmp.Or(c.IndexMemory, DefaultIndexMemory)
+	c.BufferMemory = cmp.Or(c.BufferMemory, defaultBufferMemory)
+	c.IndexMemory = cmp.Or(c.IndexMemory, defaultIndexMemory)
 	if min(c.BufferMemory, c.IndexMemory) < 0 || c.BufferMemory > maxBufferMemory {
-		c.Faults = append(c.Faults, "the memory for the buffer and the index must be positive, and the former at most 16 GB")
+		c.Faults = append(c.Faults, "the memory limits must be positive, and that of the buffer at most 16 GB")
 	}
 	if err := c.Catalog.Check(); err != nil {
 		c.Faults = append(c.Faults, err.Error())

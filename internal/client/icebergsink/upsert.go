@@ -72,7 +72,9 @@ func bitmapOf(positions []uint32) *roaring.Bitmap {
 
 // withPending returns the file as it is after the commit in progress, but without its new delete file. It also returns
 // the positions for that one, and the delete files that it replaces.
-func (f *indexedFile) withPending(version int) (_ *indexedFile, positions *roaring64.Bitmap, replaced []iceberg.DataFile) {
+func (f *indexedFile) withPending(
+	version int,
+) (_ *indexedFile, positions *roaring64.Bitmap, replaced []iceberg.DataFile) {
 	positions = roaring64.Roaring32AsRoaring64(bitmapOf(f.pending))
 	after := &indexedFile{Task: f.Task, live: f.live, deleted: roaring64.Or(f.deleted, positions)}
 	if f.recent != nil {

@@ -89,8 +89,8 @@ func newWriter(ctx context.Context, t *target, parallelism int) (w *writer, err 
 		return w, err
 	}
 	if !w.alone && len(t.Schema.IdentifierFieldIDs) == 0 {
-		return nil, fmt.Errorf("it has the key (%s), whose rows would reach the subtasks in no order: declare that PRIMARY "+
-			"KEY, or use Upsert in a Go job", names(t.table.Schema(), t.key))
+		return nil, fmt.Errorf("it has the key (%s), whose rows would reach the subtasks in no order: declare that "+
+			"PRIMARY KEY, or use Upsert in a Go job", names(t.table.Schema(), t.key))
 	}
 	key, _ := keyFields(t.table.Schema(), t.key) // open has checked it.
 	if w.keys, err = shapeOf(key); err != nil {

@@ -53,7 +53,9 @@ func (f *Stream) To(sink Sink) *Node {
 	if sink.Committer != nil {
 		// Barriers never overtake the records of a broadcast edge, so a checkpoint has all that was staged for it.
 		staged := n.AddOutput(operators.TypeOf[[]byte]()).Ship(graph.Broadcast, nil)
-		n.committer = staged.To(Sink{Name: committerName(n.Name), Open: sink.Committer.Open, New: operators.Sink[*[]byte]})
+		n.committer = staged.To(Sink{
+			Name: committerName(n.Name), Open: sink.Committer.Open, New: operators.Sink[*[]byte],
+		})
 		n.committer.Parallelism, n.committer.Emission = 1, operator.EmissionUnknown // Its records are no output.
 	}
 	return n

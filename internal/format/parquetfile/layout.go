@@ -3,6 +3,7 @@ package parquetfile
 import (
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress"
+	"github.com/parquet-go/parquet-go/compress/zstd"
 )
 
 // Layout is how a file is written. Zero fields take their default.
@@ -16,3 +17,6 @@ var Codecs = map[string]compress.Codec{
 	"UNCOMPRESSED": &parquet.Uncompressed, "SNAPPY": &parquet.Snappy, "GZIP": &parquet.Gzip, "ZSTD": &parquet.Zstd,
 	"LZ4_RAW": &parquet.Lz4Raw, "BROTLI": &parquet.Brotli,
 }
+
+// FastZstd compresses almost as well as the default level, in about half the time.
+var FastZstd = &zstd.Codec{Level: zstd.SpeedFastest}

@@ -25,7 +25,8 @@ var sinkOptions = option.Declare("iceberg sink", "These may also be properties o
 		"`write.target-file-size-bytes`, or 512 MB")),
 	free(option.Choice("compression-codec", "", "Unset: the table's `write.parquet.compression-codec`, or `zstd`",
 		"zstd", "snappy", "gzip", "brotli", "lz4", "uncompressed")),
-	free(option.Size("sink.buffer-memory", "64 MB", "The rows that a subtask holds before it writes files; not in Flink")),
+	free(option.Size("sink.buffer-memory", "64 MB", "The rows that a subtask holds before it writes files; not "+
+		"in Flink")),
 	free(option.Size("sink.index-memory", "2 GB", "The most memory for the index of the keys; not in Flink")),
 	option.Harmless("each subtask writes its own files, and small ones are merged", "distribution-mode=none",
 		"range-distribution-*"),
@@ -117,7 +118,8 @@ func (t *table) present(string) (stream.Source[vector.Batch], error) {
 	source := t.read(iceberg.Scan{Catalog: t.server.config(), Table: t.qualified()}, t.AllColumns())
 	enumerate := source.Enumerate
 	source.Enumerate = func(ctx *stream.RuntimeContext, found func(...stream.Split)) error {
-		if refill.FillingOf(ctx.Context()) != nil { // The table and its new columns exist only once the sink has opened.
+		// The table and its new columns exist only once the sink has opened.
+		if refill.FillingOf(ctx.Context()) != nil {
 			return nil
 		}
 		return enumerate(ctx, found)

@@ -82,8 +82,8 @@ func TestTransformsAgreeWithTheLibrary(t *testing.T) {
 				value := must(ice.LiteralFromBytes(typ, iceberg.Serialize([]byte{}, typ, f.kind.Value(plain))))
 				want := transform.Apply(ice.Optional[ice.Literal]{Val: value, Valid: true}).Val
 				got := transformOf(transform, f)([]byte{9}, plain)[1:]
-				if literal := must(ice.LiteralFromBytes(transform.ResultType(typ), got)); literal.String() != want.String() &&
-					!bytes.Equal(got, must(want.MarshalBinary())) {
+				literal := must(ice.LiteralFromBytes(transform.ResultType(typ), got))
+				if literal.String() != want.String() && !bytes.Equal(got, must(want.MarshalBinary())) {
 					t.Fatalf("%s of the %s %s is %s, want %s", name, typ, value, literal, want)
 				}
 			}
@@ -120,7 +120,8 @@ func TestKeyTable(t *testing.T) {
 	table := keyTable{isLive: func(at location) bool { return at != nowhere }}
 	for i := range uint32(200_000) {
 		n := r.Uint32N(20_000) + i/4 // Old keys are deleted, and must give their room to new ones.
-		for key, at := range map[keyHash]location{{n * 0x9e3779b9, 0, n % 3}: {1, i}, {i / 4 * 0x9e3779b9, 0, i / 4 % 3}: nowhere} {
+		for key, at := range map[keyHash]location{{n * 0x9e3779b9, 0, n % 3}: {1, i},
+			{i / 4 * 0x9e3779b9, 0, i / 4 % 3}: nowhere} {
 			if got, want := table.swap(key, at), model[key]; got != want && want != nowhere {
 				t.Fatalf("step %d: got %v, want %v", i, got, want)
 			}
@@ -134,7 +135,8 @@ func TestKeyTable(t *testing.T) {
 
 func TestUpperBound(t *testing.T) {
 	for _, c := range [][3]string{
-		{"ab", "ab", "ab"}, {"ab", "abc", "ac"}, {"a\U0010FFFF", "a\U0010FFFFx", "b"}, {"\U0010FFFF", "\U0010FFFFx", ""},
+		{"ab", "ab", "ab"}, {"ab", "abc", "ac"}, {"a\U0010FFFF", "a\U0010FFFFx", "b"},
+		{"\U0010FFFF", "\U0010FFFFx", ""},
 		{"a\uD7FF", "a\uD7FFx", "b"}, {"\x7f", "\x7fx", "\u0080"},
 	} {
 		if got := upperBound([]byte(c[0]), []byte(c[1])); string(got) != c[2] {
@@ -192,7 +194,8 @@ func TestChooseMerges(t *testing.T) {
 		var rewritten int64
 		const commits = 1500
 		for i := range commits {
-			files = append(files, iceberg.Task{File: iceberg.DataFile{Path: fmt.Sprint(filePrefix, i), Size: size, Rows: 1}})
+			files = append(files, iceberg.Task{File: iceberg.DataFile{Path: fmt.Sprint(filePrefix, i), Size: size,
+				Rows: 1}})
 			for k, group := range chooseMerges(files, target, 0) {
 				merged, gone := iceberg.DataFile{Path: fmt.Sprint(filePrefix, i, "-", k), Rows: 1}, map[string]bool{}
 				for _, f := range group {
@@ -213,7 +216,8 @@ func TestChooseMerges(t *testing.T) {
 			Deletes: []iceberg.DataFile{{Referenced: "spark", Rows: deleted}},
 		}}
 	}
-	if chooseMerges(foreign(manyDeletes), target, 100) != nil || chooseMerges(foreign(2*manyDeletes), target, 1) != nil ||
+	if chooseMerges(foreign(manyDeletes), target, 100) != nil ||
+		chooseMerges(foreign(2*manyDeletes), target, 1) != nil ||
 		len(chooseMerges(foreign(2*manyDeletes), target, 100)) != 1 {
 		t.Error("a file is rewritten once it is old and half of its rows are deleted")
 	}
@@ -222,7 +226,8 @@ func TestChooseMerges(t *testing.T) {
 func TestRecordTypes(t *testing.T) {
 	type recursive struct{ Next *recursive }
 	for want, record := range map[string]any{
-		"customer_id: required long, http_status: optional int, tag_ids: optional list<long>, Own: required date": struct {
+		"customer_id: required long, http_status: optional int, tag_ids: optional list<long>, Own: required " +
+			"date": struct {
 			CustomerID uint32
 			HTTPStatus *int16
 			TagIDs     []int
