@@ -20,7 +20,7 @@ import sqlbench
 
 SAMPLE = 1000  # a timed run prints the changes of one row in so many
 TRANSACTION = 100  # rows
-PATIENCE = 900  # seconds
+PATIENCE = 600  # seconds
 CHANGE = re.compile(r"([+-])[IUD]\[(.*)\]")
 
 
@@ -45,7 +45,7 @@ class MySQL:
 
     def rows(self, table: str, sample: int) -> collections.Counter[str]:
         rows = self.sql(f"SELECT * FROM {table} WHERE id % {sample} = 0")
-        return collections.Counter(row.replace(" ", "T").replace("\t", ", ") for row in rows)
+        return collections.Counter(row.replace("\t", ", ") for row in rows)
 
 
 def insert(table: str, after: int, rows: int) -> str:
@@ -75,9 +75,10 @@ def await_rows(process: subprocess.Popen[str], want: collections.Counter[str]) -
             if line.startswith("error"):
                 raise sqlbench.Failed(line)
             if change := CHANGE.search(line):
-                missing[change[2]] = missing.get(change[2], 0) - int(change[1] + "1")
-                if not missing[change[2]]:
-                    del missing[change[2]]
+                row = change[2].replace("T", " ")  # as Flink prints a timestamp
+                missing[row] = missing.get(row, 0) - int(change[1] + "1")
+                if not missing[row]:
+                    del missing[row]
                 if not missing:
                     return
     raise sqlbench.Failed(f"the job has ended, and {len(missing)} rows differ, such as {next(iter(missing))}")

@@ -244,9 +244,9 @@ func TestMySQLRejectsWhatDoesNotFit(t *testing.T) {
 		}
 		letters := "CREATE TABLE letters (error STRING)" + db.jdbc("letters") +
 			"SET 'table.exec.dead-letter-table' = 'letters';"
-		run(t, users+letters+insert(all+"7,d,2\n1,e,3\n"))
+		run(t, users+letters+insert(all+"7,d,2\n1,a,3\n"))
 		db.Want("SELECT id, email, age, seen, ROUND(TIMESTAMPDIFF(MINUTE, NOW(), created) / 15) FROM users ORDER BY id",
-			"1 e 3 2024-01-01 00:00:00 23; 7 d 2 2024-01-01 00:00:00 23")
+			"1 a 3 2024-01-01 00:00:00 23; 7 d 2 2024-01-01 00:00:00 23")
 		run(t, letters+"CREATE TABLE heap (id INT, email STRING)"+db.jdbc("heap")+
 			"INSERT INTO heap VALUES (0, 'a'), (0, 'b'), (0, 'too long'), (0, 'c')")
 		db.Want("SELECT COUNT(*), (SELECT COUNT(*) FROM letters) FROM heap", "3 6")

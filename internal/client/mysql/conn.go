@@ -45,6 +45,7 @@ type Conn struct {
 	Login   Login
 
 	maxPacket int
+	readOnly  bool
 	socket    *socket
 	session   session
 }
@@ -62,13 +63,15 @@ func Connect(ctx context.Context, s Settings) (*Conn, error) {
 		return nil, err
 	}
 	err = errors.New("there is no address to connect to")
-	for _, address := range s.Addresses {
+	for i, address := range s.Addresses {
 		c := &Conn{Login: Login{Address: address, User: user, Password: password}}
-		if err = c.open(ctx, s); err == nil {
+		if err = c.open(ctx, s); err == nil && (!s.Writes || !c.readOnly || i == len(s.Addresses)-1) {
 			return c, nil
 		}
 		c.Close()
-		err = fmt.Errorf("connect to %s: %w", address, err)
+		if err != nil {
+			err = fmt.Errorf("connect to %s: %w", address, err)
+		}
 	}
 	return nil, err
 }
@@ -112,11 +115,12 @@ func (c *Conn) open(ctx context.Context, s Settings) (err error) {
 }
 
 func (c *Conn) configure(ctx context.Context, secure *tls.Config) error {
-	facts, err := c.Rows(ctx, sessionSettings+"; SELECT VERSION(), CONNECTION_ID(), @@max_allowed_packet")
+	facts, err := c.Rows(ctx, sessionSettings+"; SELECT VERSION(), CONNECTION_ID(), @@max_allowed_packet, @@read_only")
 	if err != nil {
 		return fmt.Errorf("configure the session: %w", err)
 	}
 	c.Version, c.ID, c.MariaDB = facts[0][0], facts[0][1], strings.Contains(facts[0][0], "MariaDB")
+	c.readOnly = facts[0][3] != "0" && facts[0][3] != "OFF"
 	if c.maxPacket, err = strconv.Atoi(facts[0][2]); err != nil {
 		return err
 	}

@@ -51,8 +51,9 @@ type sinkSession struct {
 // connect opens the first session or a later one. Appending 0 to an AUTO_INCREMENT column generates a number as usual,
 // but an upsert must keep it. READ COMMITTED takes fewer locks on gaps, which make parallel writers deadlock.
 func (s *sinkSession) connect(ctx context.Context) error {
-	earlier := *s
-	d, err := s.relation.open(ctx)
+	earlier, writable := *s, *s.relation
+	writable.Writes = true
+	d, err := writable.open(ctx)
 	if err != nil {
 		return err
 	}

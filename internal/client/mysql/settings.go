@@ -30,6 +30,7 @@ const (
 type Settings struct {
 	Addresses   []string // as HOST:PORT, tried in their order
 	Database    string
+	Writes      bool // a server that is read-only is passed over, unless it is the last
 	Credentials func() (user, password string, err error)
 	TLSMode     TLSMode
 	// TLS may be nil. It returns a new configuration with the trusted CAs and the client's certificate.

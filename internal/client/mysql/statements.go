@@ -22,6 +22,7 @@ const (
 type edit struct {
 	op     Op
 	sql    string
+	key    string      // the condition for its row, where the writer needs that
 	reject func(error) // sends it to the dead letters; nil if there are none
 }
 
@@ -71,10 +72,11 @@ func newStatements(d described, key []int) (*statements, error) {
 	return s, nil
 }
 
-// isOtherKey recognizes the overflow of onConflict.
-func isOtherKey(err error) bool {
-	const outOfRange = 1690
-	return Code(err) == outOfRange && (strings.Contains(err.Error(), "~(0)") || strings.Contains(err.Error(), "~0"))
+// isConflict recognizes the violation of a unique index, also by the overflow of onConflict.
+func isConflict(err error) bool {
+	const duplicateEntry, outOfRange = 1062, 1690
+	return Code(err) == duplicateEntry ||
+		Code(err) == outOfRange && (strings.Contains(err.Error(), "~(0)") || strings.Contains(err.Error(), "~0"))
 }
 
 // transaction returns the statements that apply edits in their order. Only the server knows which keys are the same.

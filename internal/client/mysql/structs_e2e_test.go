@@ -8,10 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
+	"math/rand/v2"
 	"net"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,6 +27,7 @@ import (
 	"github.com/flink-go/flink-go/formats/changelog"
 	"github.com/flink-go/flink-go/internal/client/mysql"
 	"github.com/flink-go/flink-go/internal/testkit/mysqltest"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 func run(t *testing.T, build func(*stream.Env)) error {
@@ -201,6 +205,55 @@ func TestMirrorAppliesChangesInOrder(t *testing.T) {
 		}))
 		db.Want("SELECT * FROM a", "A 2; d 3")
 	})
+}
+
+// A failure can repeat the changes from any point, after the table has got them up to any later one.
+func TestReplaysConvergeDespiteAUniqueIndex(t *testing.T) {
+	type change = changelog.Change[pair]
+	onEachServer(t, "CREATE TABLE a (k CHAR(2) PRIMARY KEY, v CHAR(2) UNIQUE)", func(t *testing.T, db *mysqltest.Database) {
+		for seed := range prereq.Size[uint64](6, 200) {
+			random, rows := rand.New(rand.NewPCG(seed, 1)), map[string]string{}
+			var changes []change
+			for len(changes) < 40 {
+				p := pair{fmt.Sprint(random.IntN(5)), fmt.Sprint(random.IntN(7))}
+				if slices.Contains(slices.Collect(maps.Values(rows)), p.V) {
+					continue
+				}
+				rows[p.K], changes = p.V, append(changes, change{Op: changelog.Update, Row: p})
+				if random.IntN(5) == 0 {
+					delete(rows, p.K)
+					changes = append(changes, change{Op: changelog.Delete, Row: p})
+				}
+			}
+			db.Exec("DELETE FROM a")
+			failure := random.IntN(len(changes))
+			for _, attempt := range [][]change{changes[:failure], changes[random.IntN(failure+1):]} {
+				must(t, run(t, func(env *stream.Env) {
+					stream.To(stream.From(env.Parallelism(1), collection.From(attempt)), mysql.Mirror[pair](db.DSN(), "a"))
+				}))
+			}
+			var want []string
+			for _, k := range slices.Sorted(maps.Keys(rows)) {
+				want = append(want, k+" "+rows[k])
+			}
+			db.Want("SELECT * FROM a ORDER BY k", strings.Join(want, "; "))
+		}
+	})
+}
+
+func TestSinksPassOverAReadOnlyServer(t *testing.T) {
+	replica := mysqltest.Shared(t, "mariadb").Open(t, "")
+	replica.Exec("SET GLOBAL read_only = ON")
+	defer replica.Exec("SET GLOBAL read_only = OFF")
+	settings := mysqltest.Shared(t, "8.4").Open(t, "").Settings()
+	settings.Addresses = append(replica.Settings().Addresses, settings.Addresses...)
+	for _, settings.Writes = range []bool{false, true} {
+		conn, err := mysql.Connect(t.Context(), settings)
+		must(t, err)
+		if conn.Close(); conn.MariaDB == settings.Writes {
+			t.Errorf("a session that writes (%t) is at version %s", settings.Writes, conn.Version)
+		}
+	}
 }
 
 func TestSinksKeepWithinTheLargestPacket(t *testing.T) {

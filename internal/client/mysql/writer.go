@@ -3,7 +3,6 @@ package mysql
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
 )
@@ -54,25 +53,8 @@ type writer struct {
 	line    []byte
 	err     error // of a batch that was lost
 
-	// An update can arrive as a deletion and an upsert, which would reset the columns that are not written. If there are
-	// such, deletions are held for one or two ticks, though not past a checkpoint, and an upsert of the key cancels them.
-	holds bool
-	held  [2][]*heldRemoval       // of the last tick, and of this one
-	byKey map[string]*heldRemoval // those that are not canceled, by their condition
-	timer *time.Timer             // nil while nothing is held
-	puts  int
+	delays
 }
-
-type heldRemoval struct {
-	edit
-	spelling string
-	puts     int // of the writer, when it was held
-}
-
-const (
-	holdTick = 500 * time.Millisecond
-	mostHeld = 1 << 16
-)
 
 func (w *writer) open() error {
 	if w.Serial != "" && w.rt.Parallelism() > 1 {
@@ -93,13 +75,7 @@ func (w *writer) open() error {
 				"(utf8mb4_nopad_bin in MariaDB)", c.Quoted())
 		}
 	}
-	// With a further unique index that is written, an upsert must not overtake the deletion that makes room for it.
-	w.holds = w.Deletes && d.unmapped() != nil && !slices.ContainsFunc(d.UniqueKeys, func(unique []int) bool {
-		return slices.ContainsFunc(unique, func(i int) bool {
-			return i < 0 || !slices.Contains(key, i) && (d.Columns[i].Generated || slices.Contains(d.mapped, d.Columns[i]))
-		})
-	})
-	w.byKey = map[string]*heldRemoval{}
+	w.delays = newDelays(d, key, w.Deletes)
 	w.sql, err = newStatements(d, key)
 	return err
 }
@@ -194,15 +170,15 @@ func (w *typedWriter[T]) load(v *T, row int, op Op) error {
 func (w *writer) apply(e edit, values [][]byte) error {
 	switch e.op {
 	case Put:
-		if w.puts++; w.timer != nil {
-			key, _ := w.sql.conditions(values)
-			delete(w.byKey, key)
+		if w.puts++; w.mayConflict || len(w.heldByKey) > 0 {
+			e.key, _ = w.sql.conditions(values)
+			delete(w.heldByKey, e.key)
 		}
 		w.line = w.sql.appendRow(w.line[:0], values)
 		e.sql = string(w.line)
 	case Remove:
 		key, spelling := w.sql.conditions(values)
-		if e.sql = key; w.holds {
+		if e.key, e.sql = key, key; w.holds {
 			return w.hold(&heldRemoval{e, spelling, w.puts})
 		}
 		if w.Regrouped {
@@ -212,63 +188,6 @@ func (w *writer) apply(e edit, values [][]byte) error {
 		e.sql = "TRUE"
 	}
 	return w.queue(e)
-}
-
-func (w *writer) hold(r *heldRemoval) error {
-	if w.byKey[r.sql], w.held[1] = r, append(w.held[1], r); w.timer == nil {
-		w.timer = time.AfterFunc(holdTick, func() { w.rt.Run(w.tick) })
-	}
-	if len(w.held[1]) < mostHeld {
-		return nil
-	}
-	return w.release()
-}
-
-func (w *writer) tick() {
-	if w.release() != nil || w.Flush() != nil { // the task fails
-		return
-	}
-	if len(w.held[0]) == 0 {
-		w.timer = nil
-	} else {
-		w.timer.Reset(holdTick)
-	}
-}
-
-// release queues the older deletions. One that an upsert has overtaken must spare another spelling of its key. They may
-// be written during a checkpoint, when no dead letter can be emitted, so that is left to the task's next turn.
-func (w *writer) release() error {
-	due := w.held[0]
-	w.held = [2][]*heldRemoval{w.held[1], nil}
-	for _, r := range due {
-		if w.byKey[r.sql] != r {
-			continue
-		}
-		delete(w.byKey, r.sql)
-		if w.Regrouped || r.puts != w.puts {
-			r.sql += r.spelling
-		}
-		if reject := r.reject; reject != nil {
-			r.reject = func(err error) { w.rt.Run(func() { reject(err) }) }
-		}
-		if err := w.queue(r.edit); err != nil {
-			return w.lose(err)
-		}
-	}
-	return nil
-}
-
-// SnapshotState implements stream.CheckpointedFunction.
-func (w *writer) SnapshotState(*stream.SnapshotContext) error { return w.Finish() }
-
-// Finish implements stream.Finisher.
-func (w *writer) Finish() error {
-	for range w.held {
-		if err := w.release(); err != nil {
-			return err
-		}
-	}
-	return w.Flush()
 }
 
 // queue keeps a transaction within the largest packet that the server takes. A table without transactions could not
@@ -305,22 +224,37 @@ func (w *writer) Flush() error {
 // send halves edits that the server rejects until it finds those at fault.
 func (w *writer) send(edits []edit) error {
 	err := w.session.commit(w.rt.Context(), w.sql.transaction(edits))
-	switch {
-	case !rejectsRow(err):
-		return err
-	case len(edits) > 1:
+	if rejectsRow(err) && len(edits) > 1 {
 		if err := w.send(edits[:len(edits)/2]); err != nil {
 			return err
 		}
 		return w.send(edits[len(edits)/2:])
-	case isOtherKey(err):
-		err = fmt.Errorf("the row %.200s conflicts in a unique index with a row that has another key: change "+
-			"either, or drop that index", edits[0].sql)
 	}
-	if edits[0].reject == nil {
-		return w.withRemedy(err)
+	w.supersede(edits)
+	switch {
+	case !rejectsRow(err):
+		return err
+	case w.mayConflict && isConflict(err):
+		return w.postpone(edits[0])
+	default:
+		return w.reject(edits[0], err)
 	}
-	edits[0].reject(err)
+}
+
+// reject leaves a dead letter to the task's next turn if it is taking a checkpoint, when none can be emitted.
+func (w *writer) reject(e edit, cause error) error {
+	if isConflict(cause) && w.Upserts {
+		cause = fmt.Errorf("the row %.200s conflicts in a unique index with a row that has another key: change either, "+
+			"or drop that index", e.sql)
+	}
+	switch {
+	case e.reject == nil:
+		return w.withRemedy(cause)
+	case w.inSnapshot:
+		w.rt.Run(func() { e.reject(cause) })
+	default:
+		e.reject(cause)
+	}
 	return nil
 }
 
