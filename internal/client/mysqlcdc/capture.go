@@ -158,7 +158,7 @@ func (c *capture) prepare(ctx context.Context, restored *position) (err error) {
 	if err := c.findTables(ctx); err != nil || !readsLog {
 		return err
 	}
-	c.log.Info("reading the binary log", "server", c.server.id, "after", c.at.place.String())
+	c.log.Info("reading the binary log", "server", c.server.id, "after", c.at.String())
 	return c.openLog(ctx)
 }
 

@@ -48,10 +48,10 @@ func (c *capture) shapeOf(t *table, described *mysql.Table) (s shape, sources []
 	return s, sources, nil
 }
 
-// table has only the names of the columns.
-func (l layout) table(t *table) *mysql.Table {
+// namesOnly describes the table with no more than the names of its columns.
+func (t *table) namesOnly() *mysql.Table {
 	described := &mysql.Table{Schema: t.Database, Name: t.Name}
-	for _, c := range l.Columns {
+	for _, c := range t.Columns {
 		described.Columns = append(described.Columns, mysql.Column{Name: c.Name})
 	}
 	return described

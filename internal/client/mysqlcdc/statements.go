@@ -230,7 +230,7 @@ func (c *capture) alter(ctx context.Context, name tableName, a alteration) error
 func (c *capture) alterColumns(ctx context.Context, t *table, a *alteration) error {
 	t.scan, t.tableMap, c.tablesChanged = nil, nil, true
 	isAhead := c.isAhead(t)
-	read, _ := c.config.Tables[t.reader].Columns(t.layout.table(t))
+	read, _ := c.config.Tables[t.reader].Columns(t.namesOnly())
 	for _, e := range a.edits {
 		switch {
 		case !slices.Contains(read, indexOf(t.Columns, e.old)) || !t.hasBegun() || isAhead && !t.HadRows:
