@@ -220,7 +220,7 @@ func (c *capture) flush(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	c.batch, c.arena.used = make([]record, 0, len(c.batch)+len(c.batch)/8), 0
+	c.batch, c.arena.used = make([]record, 0, min(len(c.batch)+len(c.batch)/8, 2*batchRecords)), 0
 	if len(batch) == 0 {
 		return nil
 	}

@@ -23,7 +23,8 @@ type transaction struct {
 	open      bool
 	gtid      gtid
 	committed int64 // in milliseconds since 1970
-	changes   int   // of captured tables
+	changes   int   // the records that it has added
+	isLarge   bool  // some of them were sent
 	// savepoints has the number of changes at each.
 	savepoints map[string]int
 
@@ -43,10 +44,8 @@ func (c *capture) follow(ctx context.Context, ordinal int64) (err error) {
 		err = c.atPosition(err)
 	}()
 	for inSnapshot := c.at.inSnapshot; c.tx.begun || c.reached < ordinal && (inSnapshot || !c.at.inSnapshot); {
-		if len(c.batch) >= batchRecords || c.arena.used >= batchBytes || !c.dump.isReady() {
-			if err := c.flush(ctx); err != nil {
-				return err
-			}
+		if err := c.flushIfDue(ctx); err != nil {
+			return err
 		}
 		e, err := c.dump.next()
 		if err != nil {
@@ -57,6 +56,21 @@ func (c *capture) follow(ctx context.Context, ordinal int64) (err error) {
 		}
 	}
 	return c.flush(ctx)
+}
+
+// maxUndoneBytes is how much of a transaction is kept back, in case that it ends with a rollback.
+const maxUndoneBytes = 8 << 20
+
+func (c *capture) flushIfDue(ctx context.Context) error {
+	if c.tx.changes > 0 && !c.tx.isLarge {
+		if c.tx.isLarge = c.arena.used > maxUndoneBytes; !c.tx.isLarge {
+			return nil
+		}
+	}
+	if len(c.batch) >= batchRecords || c.arena.used >= batchBytes || !c.dump.isReady() {
+		return c.flush(ctx)
+	}
+	return nil
 }
 
 func (c *capture) atPosition(err error) error {
@@ -296,10 +310,7 @@ func (c *capture) takeRows(ctx context.Context, e *event, form rowsForm) error {
 			return fmt.Errorf("table %s: %w", t, err)
 		}
 	}
-	if len(c.batch) >= batchRecords || c.arena.used >= batchBytes { // also within a compressed transaction
-		return c.flush(ctx)
-	}
-	return nil
+	return c.flushIfDue(ctx) // also within a compressed transaction
 }
 
 func (c *capture) decodeRows(ctx context.Context, d *rowDecoder, e *event, form rowsForm) (err error) {
@@ -339,6 +350,7 @@ func (c *capture) addChange(r record) {
 		if r.before != nil && !bytes.Equal(r.before[i], r.values[i]) {
 			c.batch = append(c.batch, record{op: changelog.Delete, shape: r.shape, time: r.time, values: r.before})
 			r.op, r.before = changelog.Insert, nil
+			c.tx.changes++
 		}
 	}
 	c.batch = append(c.batch, r)

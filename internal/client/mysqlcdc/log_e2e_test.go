@@ -138,9 +138,9 @@ func TestHiddenChangesAreErrors(t *testing.T) {
 				ALTER TABLE t MODIFY v JSON; SET binlog_row_value_options = PARTIAL_JSON;
 				UPDATE t SET v = JSON_SET(v, '$[1]', 3, '$[2]', 4)`, "binlog_row_value_options"})
 		} else {
-			cases = append(cases, [2]string{`CREATE TABLE m (id INT) ENGINE MyISAM; BEGIN; UPDATE t SET v = 'b'; SAVEPOINT p;
-				DELETE FROM t; INSERT INTO m VALUES (1); ROLLBACK TO p; COMMIT`, "rolled back"},
-				[2]string{"ALTER IGNORE TABLE t ADD UNIQUE (v)", "deletes duplicates"})
+			cases = append(cases, [2]string{"ALTER IGNORE TABLE t ADD UNIQUE (v)", "deletes duplicates"},
+				[2]string{`BEGIN; INSERT INTO t SELECT seq, REPEAT('x', 500) FROM seq_2_to_20000;
+					CREATE TEMPORARY TABLE m (id INT); ROLLBACK`, "rolled back"})
 		}
 		for _, c := range cases {
 			db := s.Database(t, plainTable)
@@ -151,6 +151,23 @@ func TestHiddenChangesAreErrors(t *testing.T) {
 				t.Errorf("%v is not permanent", err)
 			}
 			j.stop()
+		}
+	})
+}
+
+func TestRollbacksInTheLog(t *testing.T) {
+	onVersions(t, func(t *testing.T, s *mysqltest.Server) {
+		db := s.Database(t, plainTable+"; CREATE TABLE m (id INT) ENGINE MyISAM")
+		j := following(t, db)
+		statement := "CREATE TEMPORARY TABLE x (id INT); DROP TEMPORARY TABLE x"
+		db.Exec(`BEGIN; INSERT INTO t VALUES (2, 'b'); ` + statement + `; ROLLBACK; INSERT INTO t VALUES (3, 'c');
+			BEGIN; UPDATE t SET id = 4 WHERE id = 3; SAVEPOINT p; UPDATE t SET id = id + 10; ` + statement + `;
+			ROLLBACK TO p; DELETE FROM t WHERE id = 1; COMMIT`)
+		j.wantChanges("insert t 3 c", "delete t 3 c", "insert t 4 c", "delete t 1 a")
+		if s.Version == "mariadb" { // With GTIDs, MySQL refuses to mix the engines.
+			db.Exec(`XA START 'x'; UPDATE t SET v = 'd'; SAVEPOINT p; DELETE FROM t; INSERT INTO m VALUES (1);
+				ROLLBACK TO p; XA END 'x'; XA PREPARE 'x'; XA COMMIT 'x'`)
+			j.wantChanges("update t 4 d")
 		}
 	})
 }
@@ -183,6 +200,11 @@ func TestRefusalsAtTheStart(t *testing.T) {
 		wantError(t, open(configOf(db, reading(db, "keyless"))), "primary key")
 		wantError(t, open(configOf(db, reading(db, "seen"))), "view")
 		wantError(t, open(configOf(db, reading(db, "moods"))), "binlog_row_metadata = FULL")
+		if s.Version == "mariadb" {
+			db.Exec(`SET GLOBAL mysql56_temporal_format = OFF; CREATE TABLE aged (id INT PRIMARY KEY, at DATETIME);
+				SET GLOBAL mysql56_temporal_format = ON`)
+			wantError(t, open(configOf(db, reading(db, "aged", "id"))), "FORCE")
+		}
 		few := configOf(db, reading(db, "t"))
 		few.Settings.Credentials = func() (string, string, error) { return "few", "secret", nil }
 		wantError(t, open(few), "GRANT REPLICATION SLAVE")

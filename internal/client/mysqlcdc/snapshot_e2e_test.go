@@ -218,7 +218,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	db := s.Database(t, "CREATE TABLE t (id INT PRIMARY KEY, v LONGBLOB); INSERT INTO t WITH RECURSIVE n (i) AS "+
 		"(SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100) SELECT i, REPEAT('x', 200000) FROM n")
 	j := start(t, configOf(db, reading(db, "t")))
-	for _, limit := range []int{maxChunkBytes, batchBytes} {
+	for _, limit := range []int{maxChunkBytes, maxUndoneBytes} {
 		for rows := 0; rows < 100; {
 			size := 0
 			for _, r := range <-j.reader.batches {

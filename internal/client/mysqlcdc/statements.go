@@ -40,8 +40,10 @@ func (c *capture) takeStatement(ctx context.Context, e *event) (err error) {
 		return err
 	}
 	if c.at.NotBefore == 0 && !c.tx.isVoid {
-		if err := c.flush(ctx); err != nil { // The rows so far belong to the tables as they are.
-			return err
+		if c.tx.changes == 0 { // The rows so far belong to the tables as they are.
+			if err := c.flush(ctx); err != nil {
+				return err
+			}
 		}
 		if err := c.interpret(ctx, ts, string(database)); err != nil {
 			return err
@@ -60,13 +62,6 @@ func (c *capture) controlTransaction(ctx context.Context, ts tokens) (handled bo
 		}
 		return name
 	}
-	rollBack := func(changes int) error {
-		if changes == c.tx.changes+len(c.tx.xa.Events) {
-			return nil
-		}
-		return refusal("the log has changes that were rolled back, because their transaction also wrote to a table "+
-			"that has no transactions: move that table to InnoDB, and %s", StartOver)
-	}
 	switch {
 	case ts.accept("COMMIT"):
 		c.commit()
@@ -76,10 +71,10 @@ func (c *capture) controlTransaction(ctx context.Context, ts tokens) (handled bo
 		}
 		c.tx.savepoints[rest()] = c.tx.changes + len(c.tx.xa.Events)
 	case ts.accept("ROLLBACK", "TO"):
-		return true, rollBack(c.tx.savepoints[rest()])
+		return true, c.rollBack(c.tx.savepoints[rest()])
 	case ts.accept("ROLLBACK"):
 		defer c.commit()
-		return true, rollBack(0)
+		return true, c.rollBack(0)
 	case ts.accept("XA", "START"):
 		c.tx.open, c.tx.isXA = true, true
 	case ts.accept("XA", "END"):
@@ -92,6 +87,24 @@ func (c *capture) controlTransaction(ctx context.Context, ts tokens) (handled bo
 		return false, nil
 	}
 	return true, nil
+}
+
+// rollBack keeps the first changes of the transaction. The log has the others only if the transaction has also used a
+// temporary table, or one without transactions.
+func (c *capture) rollBack(kept int) error {
+	if c.tx.isXA {
+		undone := preparedXA{Events: c.tx.xa.Events[kept:]}
+		c.tx.xa.Events, c.heldBytes = c.tx.xa.Events[:kept], c.heldBytes-undone.size()
+		return nil
+	}
+	undone := c.tx.changes - kept
+	if undone > len(c.batch) {
+		return refusal("a transaction of more than %d MiB was logged and then rolled back, because it has also used a "+
+			"temporary table or one without transactions: keep those out of large transactions, and %s",
+			maxUndoneBytes>>20, StartOver)
+	}
+	c.batch, c.tx.changes = c.batch[:len(c.batch)-undone], kept
+	return nil
 }
 
 // interpret finds what a statement does to the captured tables.

@@ -231,6 +231,12 @@ func (c *capture) describe(ctx context.Context, t *table) (*mysql.Table, error) 
 	case c.config.Start.Mode == SnapshotOnly:
 		return described, nil
 	}
+	for _, column := range described.Columns {
+		if strings.Contains(column.Declared, "/* mariadb-5.3 */") {
+			return nil, stream.Refused(fmt.Errorf("column %s has the format of MariaDB 5.3, which cannot be read from the "+
+				"log: with mysql56_temporal_format = ON, run ALTER TABLE %s FORCE", column.Name, described.Quoted()))
+		}
+	}
 	if filters, err := c.server.checkLogged(ctx, t.Database); err != nil {
 		return nil, err
 	} else if filters {
