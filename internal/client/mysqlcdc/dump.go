@@ -173,6 +173,9 @@ func dumpError(err error) error {
 	switch {
 	case !ok:
 		return err
+	case e.Code == gomysql.ER_MASTER_FATAL_ERROR_READING_BINLOG && strings.Contains(e.Message, "not in the master's"):
+		return refusal("the server has other transactions than those that the job has read, as after a failover to a "+
+			"replica that lagged (%w): %s", err, StartOver)
 	case e.Code == gomysql.ER_MASTER_FATAL_ERROR_READING_BINLOG && !strings.Contains(e.Message, "same server_"):
 		return refusal("the server cannot continue there, as when that part of its log was purged (%w): raise "+
 			"binlog_expire_logs_seconds, and %s", err, StartOver)
