@@ -18,6 +18,18 @@ type diskMeta struct {
 // diskVersion 2 has added elements to the heads of lists, and allows lists in hash tables.
 const diskVersion = 2
 
+// leastVersion keeps state without lists readable for earlier releases, to whose programs a job may be rolled back.
+func leastVersion(parts []partLayout) int {
+	for _, l := range parts {
+		for _, s := range l.Meta.States {
+			if s.Kind == KindList {
+				return diskVersion
+			}
+		}
+	}
+	return 1
+}
+
 // partLayout says where a part is in a store. Lists belong to Meta.States.
 type partLayout struct {
 	Name    string `json:"name"` // of its section
@@ -118,8 +130,8 @@ func (m *diskMeta) parse(text []byte) error {
 		return fmt.Errorf("description of state on disk: %w", err)
 	}
 	if m.Version < 1 || m.Version > diskVersion {
-		return fmt.Errorf("state on disk has format version %d, this release reads 1 to %d: restore it with a newer release",
-			m.Version, diskVersion)
+		return fmt.Errorf("state on disk has format version %d, this release reads 1 to %d: restore it with a "+
+			"newer release", m.Version, diskVersion)
 	}
 	for i := range m.Parts {
 		l := &m.Parts[i]

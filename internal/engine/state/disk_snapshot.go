@@ -73,10 +73,11 @@ func (b *Backend) diskSnapshot(op core.OperatorID, w snapshot.Writer, canonical 
 	if upload == nil {
 		return nil, errors.New("the store of the task has not begun a checkpoint")
 	}
-	meta := diskMeta{Version: diskVersion, Prefix: b.prefix}
+	meta := diskMeta{Prefix: b.prefix}
 	for _, p := range b.parts {
 		meta.Parts = append(meta.Parts, p.layout())
 	}
+	meta.Version = leastVersion(meta.Parts)
 	c := &diskCapture{backend: b, store: s}
 	b.onDisk.capture = c
 	if canonical {
