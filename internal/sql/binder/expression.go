@@ -3,7 +3,6 @@ package binder
 import (
 	"slices"
 
-	"github.com/flink-go/flink-go/internal/sql/aggregate"
 	"github.com/flink-go/flink-go/internal/sql/expr"
 	"github.com/flink-go/flink-go/internal/sql/logical"
 	"github.com/flink-go/flink-go/internal/sql/pgdialect"
@@ -191,6 +190,7 @@ func (s *scope) function(e *syntax.Expr) *expr.Expr {
 	case rankingTypes[name] != types.Null || name == "LAG" || name == "LEAD":
 		fail(e.Pos, "%s needs an OVER clause", name)
 	case e.Distinct || e.Filter != nil:
+		s.refuseUnknownFunction(e)
 		fail(e.Pos, "%s is no aggregate function, so it takes neither DISTINCT nor FILTER", name)
 	case isGroupingFunction(e):
 		fail(e.Pos, "%s needs a matching GROUP BY", name)
@@ -203,6 +203,7 @@ func (s *scope) function(e *syntax.Expr) *expr.Expr {
 	case name == "ANY OF":
 		return s.anyOfList(e)
 	}
+	s.refuseUnknownFunction(e) // If it is meant as an aggregate, an error about its arguments would mislead.
 	refuseNamedArguments(e, e.Text)
 	args := s.operands(e)
 	if s.isPostgres() {
@@ -211,11 +212,7 @@ func (s *scope) function(e *syntax.Expr) *expr.Expr {
 	if e.Text == "IS NOT DISTINCT FROM" {
 		requireComparable(e.Pos, "IS DISTINCT FROM", args...)
 	}
-	call, err := expr.Call(s.settings.Settings, e.Text, args...)
-	if err != nil && !expr.IsFunction(e.Text) && !operatorWords[e.Text] && e.Text[0] >= 'A' && e.Text != "||" {
-		err = unknown("function", e.Text, slices.Concat(expr.Names(), aggregate.Names(), s.userFunctionNames()))
-	}
-	check(e.Pos, err)
+	call := s.call(e.Pos, e.Text, args...)
 	s.warnOfDifference(e.Pos, e.Text, args...)
 	return withSite(e.Pos, call)
 }
@@ -225,13 +222,6 @@ func withSite(at syntax.Pos, call *expr.Expr) *expr.Expr {
 		call.Site = int(at) + 1
 	}
 	return call
-}
-
-// operatorWords are the operators that are no function.
-var operatorWords = map[string]bool{
-	"AND": true, "OR": true, "NOT": true, "IN": true, "LIKE": true, "SIMILAR": true, "CASE": true, "ITEM": true,
-	"ARRAY": true, "MAP": true, "ROW": true, "OVERLAPS": true, "IS NULL": true, "IS NOT NULL": true, "IS TRUE": true,
-	"IS FALSE": true, "IS NOT DISTINCT FROM": true, "IS JSON": true, "IN ORDER": true,
 }
 
 // requireComparable returns expressions whose values have an equality and an order, or fails.

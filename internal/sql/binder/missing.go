@@ -1,9 +1,12 @@
 package binder
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/flink-go/flink-go/internal/sql/aggregate"
+	"github.com/flink-go/flink-go/internal/sql/expr"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
 )
 
@@ -28,4 +31,28 @@ func (b *Binder) refuseMissingFunction(e *syntax.Expr) {
 	if remedy, missing := missingFunctions[e.Text]; missing && b.userFunction(e.Text) == nil {
 		fail(e.Pos, "Flink's function %s is not supported: %s", e.Text, remedy)
 	}
+}
+
+// foreignFunctions are functions of PostgreSQL, with what Flink's dialect has instead.
+var foreignFunctions = map[string]string{
+	"BOOL_OR":      "MAX(condition), which is TRUE if any row meets the condition",
+	"BOOL_AND":     "MIN(condition), which is TRUE if all rows meet the condition",
+	"ARRAY_LENGTH": "CARDINALITY(array)",
+}
+
+// refuseUnknownFunction fails at a call that is no aggregate, if Flink's dialect has no function of its name.
+func (b *Binder) refuseUnknownFunction(e *syntax.Expr) {
+	if b.isPostgres() || expr.Exists(e.Text) || b.userFunction(e.Text) != nil || isGroupingFunction(e) {
+		return
+	}
+	known := slices.Concat(expr.Names(), aggregate.Names(), b.userFunctionNames())
+	check(e.Pos, b.unknownFunction("function", e.Text, known))
+}
+
+// unknownFunction is unknown for a function. It prefers a name with the same meaning to one with a similar spelling.
+func (b *Binder) unknownFunction(what, name string, known []string) error {
+	if instead, foreign := foreignFunctions[name]; foreign && !b.isPostgres() {
+		return fmt.Errorf("unknown %s %s; use %s", what, name, instead)
+	}
+	return unknown(what, name, known)
 }

@@ -179,7 +179,7 @@ func (s *scope) overCall(e *syntax.Expr, w logical.Over) logical.OverCall {
 		s.lag(&c, e, args)
 	case c.Type.Kind == types.Null:
 		known := slices.Concat(slices.Sorted(maps.Keys(rankingTypes)), aggregate.Names(), []string{"LAG", "LEAD"})
-		check(e.Pos, unknown("window function", e.Text, known))
+		check(e.Pos, s.unknownFunction("window function", e.Text, known))
 	case e.Text == "NTILE":
 		if len(args) == 1 {
 			c.N = s.count(args[0], "NTILE")

@@ -24,6 +24,13 @@ type Functions map[string]*govalue.Function
 
 var functionName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]*$`)
 
+// operatorWords are the operators that are no function.
+var operatorWords = map[string]bool{
+	"AND": true, "OR": true, "NOT": true, "IN": true, "LIKE": true, "SIMILAR": true, "CASE": true, "ITEM": true,
+	"ARRAY": true, "MAP": true, "ROW": true, "OVERLAPS": true, "IS NULL": true, "IS NOT NULL": true, "IS TRUE": true,
+	"IS FALSE": true, "IS NOT DISTINCT FROM": true, "IS JSON": true, "IN ORDER": true,
+}
+
 // CheckFunctionName refuses what is no name that SQL text could call.
 func CheckFunctionName(name string) error {
 	upper := strings.ToUpper(name)

@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"fmt"
 	"math"
 	"math/bits"
 
@@ -21,8 +22,9 @@ func arithmetic() family {
 	return family{
 		"Arithmetic", "Integers wrap around, and a DECIMAL that does not fit is NULL; both count as overflows.",
 		append([]function{
-			op("+", "a:any b:any?", "a + b", "Also for times and intervals. Integer division truncates. "+
-				"Division by zero is an error, except for FLOAT and DOUBLE."),
+			op("+", "a:any b:any?", "a + b", "Integer division truncates. Division by zero is an error, except for "+
+				"FLOAT and DOUBLE. An interval can be added to or subtracted from a time or an interval, and "+
+				"multiplied or divided by a number. For the difference of two times, use TIMESTAMPDIFF."),
 			op("-", "a:any b:any?", "a - b; -a", ""),
 			op("*", "a:any b:any", "a * b", ""),
 			op("/", "a:any b:any", "a / b", ""),
@@ -108,6 +110,8 @@ func typeTimeArithmetic(s Settings, e *Expr) error {
 		if !b.IsInteger() {
 			e.Args[1] = coerce(s, e.Args[1], double)
 		}
+	case e.Name == "-" && isTemporal(a) && isTemporal(b):
+		return fmt.Errorf("%w; for a - b in seconds, write TIMESTAMPDIFF(SECOND, b, a)", e.mismatch())
 	case !e.isAdditive() || !isInterval(b) || !isTemporal(a) && a.Kind != b.Kind,
 		a.Kind == types.Time && b.Kind == types.IntervalMonths:
 		return e.mismatch()

@@ -72,6 +72,9 @@ func init() {
 	}
 }
 
+// Exists reports whether an upper-case name is that of an operator or a built-in scalar function.
+func Exists(name string) bool { return functions[name] != nil }
+
 // IsFunction reports whether an upper-case name is that of a built-in scalar function.
 func IsFunction(name string) bool {
 	return functions[name] != nil && functions[name].flags&operator == 0

@@ -105,3 +105,37 @@ func TestMissingStatementsAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestSpellingsOfRisingWaveAndPostgresGetARemedy(t *testing.T) {
+	for statement, want := range map[string]string{
+		"SELECT BOOL_OR(s = '') FROM t GROUP BY a":           "4:8: unknown function BOOL_OR; use MAX(condition)",
+		"SELECT a FROM t GROUP BY a HAVING bool_and(s = '')": "unknown function BOOL_AND; use MIN(condition)",
+		"SELECT BOOL_OR(s = '') FILTER (WHERE a > 1) FROM t": "unknown function BOOL_OR; use MAX(condition)",
+		"SELECT BOOL_OR(s = '') OVER (ORDER BY ts) FROM t":   "unknown window function BOOL_OR; use MAX(condition)",
+		"SELECT CUONT(s) FROM t GROUP BY a":                  "unknown function CUONT; did you mean COUNT?",
+		"SELECT CUONT(DISTINCT s) FROM t GROUP BY a":         "unknown function CUONT; did you mean COUNT?",
+		"SELECT UPPER(s) FROM t GROUP BY a":                  "s is neither in GROUP BY",
+		"SELECT UPPER(DISTINCT s) FROM t":                    "UPPER is no aggregate function",
+		"SELECT ARRAY_LENGTH(ARRAY[a], 1) FROM t":            "unknown function ARRAY_LENGTH; use CARDINALITY(array)",
+		"SELECT EXTRACT(EPOCH FROM (ts - ts)) FROM t":        "write TIMESTAMPDIFF(SECOND, b, a)",
+		"SELECT CURRENT_DATE - DATE '2020-01-01'":            "cannot apply - to DATE and DATE; for a - b",
+		"SELECT ts - INTERVAL '24 HOURS' FROM t":             "write INTERVAL '24' HOUR",
+		"SELECT INTERVAL '-1day' AS d":                       "write INTERVAL '-1' DAY",
+		"SELECT INTERVAL '1 hour 30 min'":                    "as in INTERVAL '90' MINUTE",
+		"CREATE MATERIALIZED VIEW m AS SELECT 1":             "write CREATE MATERIALIZED TABLE",
+		"DROP MATERIALIZED VIEW IF EXISTS m":                 "write DROP MATERIALIZED TABLE",
+		"SHOW CREATE MATERIALIZED VIEW m":                    "write SHOW CREATE MATERIALIZED TABLE",
+		"CREATE MATERIALIZED TABLE IF NOT EXISTS m":          "write CREATE OR ALTER MATERIALIZED TABLE",
+		"DROP MATERIALIZED TABLE IF EXISTS m CASCADE":        "first drop the tables and views that read it",
+		"CREATE SOURCE c WITH (connector = 'kafka')":         "declare the source with CREATE TABLE",
+		"CREATE SINK c INTO hole FROM t":                     "fill it with INSERT INTO",
+		"CREATE INDEX i ON t (a)":                            "looked up by its primary key",
+		"CREATE UNIQUE INDEX i ON t (a)":                     "looked up by its primary key",
+
+		"CREATE MATERIALIZED TABLE m FRESHNESS = INTERVAL '5 seconds' AS SELECT 1": "write INTERVAL '5' SECOND",
+	} {
+		if err := planError(statement); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", statement, err, want)
+		}
+	}
+}

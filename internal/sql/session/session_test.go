@@ -122,6 +122,12 @@ func TestStatements(t *testing.T) {
 		"SELECT DISTINCT 1 FROM (SELECT SUM(n) AS total FROM (SELECT COUNT(*) AS n FROM TUMBLE(TABLE t, DESCRIPTOR(now), " +
 			"INTERVAL '0.002' SECOND) GROUP BY window_start, window_end)) WHERE total = 300": {"+I 1"},
 		"SELECT PERCENTILE(x, 0.25), AVG(x) FROM (VALUES (1.0), (2.0), (2.0), (8.0)) AS v(x)": {"+I 1.75,3.250000"},
+
+		// Errors recommend these forms in place of PostgreSQL's.
+		"SET 'execution.runtime-mode' = 'batch'; SELECT MAX(x > 1), MIN(x > 1), " +
+			"TIMESTAMPDIFF(SECOND, DATE '2020-01-01', DATE '2020-01-02') FROM (VALUES (1), (2)) AS v(x)": {
+			"+I TRUE,FALSE,86400",
+		},
 	} {
 		if got, err := run(t, []byte(tables+script)); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%s:\ngot %q, %v\nwant %q", script, got, err, want)

@@ -340,7 +340,7 @@ func (p *parser) interval() *Expr {
 	case p.atName(), p.at("("):
 		e.Text, count = "1", p.intervalCount()
 	default:
-		e.Text = p.str()
+		e.Text = p.intervalString()
 	}
 	e.Path = []string{p.intervalUnit(), ""}
 	if count != nil {
@@ -354,6 +354,21 @@ func (p *parser) interval() *Expr {
 	return e
 }
 
+// intervalString parses the string after INTERVAL. PostgreSQL has the unit within it, as in '24 hours'.
+func (p *parser) intervalString() string {
+	at, text := p.pos(), p.str()
+	letter := strings.IndexFunc(text, unicode.IsLetter)
+	if letter < 0 || unitNamed(p.peek().key) != "" {
+		return text
+	}
+	count, unit := strings.TrimSpace(text[:letter]), unitNamed(strings.ToUpper(strings.TrimSpace(text[letter:])))
+	if _, err := strconv.Atoi(count); err != nil || unit == "" {
+		p.failAt(at, "the unit of an interval follows its string, as in INTERVAL '90' MINUTE")
+	}
+	p.failAt(at, "the unit of an interval follows its string: write INTERVAL '%s' %s", count, unit)
+	return ""
+}
+
 // intervalCount parses the column or the expression in parentheses of INTERVAL n MINUTE.
 func (p *parser) intervalCount() *Expr {
 	if p.atName() {
@@ -364,9 +379,17 @@ func (p *parser) intervalCount() *Expr {
 
 var intervalUnits = []string{"YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE", "SECOND"}
 
+// unitNamed returns the unit that a word in upper case names in the singular or plural, or "".
+func unitNamed(word string) string {
+	if unit := strings.TrimSuffix(word, "S"); slices.Contains(intervalUnits, unit) {
+		return unit
+	}
+	return ""
+}
+
 func (p *parser) intervalUnit() string {
-	unit := strings.TrimSuffix(p.peek().key, "S")
-	if slices.Contains(intervalUnits, unit) {
+	unit := unitNamed(p.peek().key)
+	if unit != "" {
 		p.next()
 	} else {
 		p.expectOne(intervalUnits...)

@@ -40,6 +40,15 @@ func (p *parser) materializedName() string {
 	return path[len(path)-1]
 }
 
+func (p *parser) dropMaterialized() *DropMaterializedTable {
+	d := &DropMaterializedTable{IfExists: p.accept("IF", "EXISTS"), Name: p.materializedName()}
+	if p.peek().key == "CASCADE" {
+		p.failMissing("DROP MATERIALIZED TABLE ... CASCADE", "first drop the tables and views that read it, and "+
+			"then this one without CASCADE")
+	}
+	return d
+}
+
 func (p *parser) alterMaterialized() *AlterMaterializedTable {
 	a := &AlterMaterializedTable{Name: p.materializedName()}
 	switch word := p.peek().key; word {
@@ -75,6 +84,10 @@ func (p *parser) consent(s Statement) bool {
 
 func (p *parser) createMaterialized(orAlter bool) *CreateMaterializedTable {
 	p.expect("MATERIALIZED", "TABLE")
+	if p.peek().key == "IF" && p.ahead(1).key == "NOT" {
+		p.failMissing("IF NOT EXISTS for a materialized table", "write CREATE OR ALTER MATERIALIZED TABLE name, "+
+			"which keeps the table if its definition is the same")
+	}
 	m := &CreateMaterializedTable{OrAlter: orAlter}
 	t := &m.Table
 	t.Pos = p.pos()
@@ -116,7 +129,7 @@ func (p *parser) createMaterialized(orAlter bool) *CreateMaterializedTable {
 func (p *parser) freshness() time.Duration {
 	p.expect("=", "INTERVAL")
 	at := p.pos()
-	n, err := strconv.ParseUint(p.str(), 10, 16)
+	n, err := strconv.ParseUint(p.intervalString(), 10, 16)
 	if err != nil || n == 0 {
 		p.failAt(at, "FRESHNESS needs a whole number from 1 to 65535")
 	}

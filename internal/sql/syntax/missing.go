@@ -1,6 +1,7 @@
 package syntax
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ const (
 	noPlans      = "run the script itself; flink-go check says whether an edited one keeps its state"
 	noRowChanges = "write the rows that remain with INSERT OVERWRITE, or change them in the database"
 	noProcedures = "no catalog has procedures"
+	noIndexes    = "leave it out, because a materialized table is looked up by its primary key"
 )
 
 // missingStatements are the statements of Flink that this engine lacks, by their first words, with what to do instead.
@@ -30,10 +32,27 @@ var missingStatements = map[string]string{
 	"DESCRIBE JOB":      "use SHOW JOBS",
 }
 
+// foreignStatements are those of RisingWave and PostgreSQL that have another form here.
+var foreignStatements = map[string]string{
+	"CREATE MATERIALIZED VIEW":      "write CREATE MATERIALIZED TABLE",
+	"ALTER MATERIALIZED VIEW":       "write ALTER MATERIALIZED TABLE",
+	"DROP MATERIALIZED VIEW":        "write DROP MATERIALIZED TABLE",
+	"SHOW MATERIALIZED VIEWS":       "write SHOW MATERIALIZED TABLES",
+	"SHOW CREATE MATERIALIZED VIEW": "write SHOW CREATE MATERIALIZED TABLE",
+	"REFRESH MATERIALIZED VIEW":     "leave it out, because the cluster keeps a materialized table up to date",
+
+	"CREATE SOURCE": "declare the source with CREATE TABLE ... WITH ('connector' = ...)",
+	"CREATE SINK":   "declare the target with CREATE TABLE ... WITH ('connector' = ...), and fill it with INSERT INTO",
+	"DROP SOURCE":   "write DROP TABLE",
+	"DROP SINK":     "end the job of its INSERT with STOP JOB",
+
+	"CREATE INDEX": noIndexes, "CREATE UNIQUE INDEX": noIndexes, "DROP INDEX": noIndexes,
+}
+
 // MissingStatements lists the statements of Flink that this engine lacks.
 func MissingStatements() []string { return slices.Sorted(maps.Keys(missingStatements)) }
 
-// refuseMissingStatement fails if one of the missingStatements begins here.
+// refuseMissingStatement fails if one of the missingStatements or foreignStatements begins here.
 func (p *parser) refuseMissingStatement() {
 	const longest = 4
 	var words []string
@@ -50,7 +69,7 @@ func (p *parser) refuseMissingStatement() {
 		if words[0] == "DESCRIBE" && p.endsName(n+1) {
 			return // it is about a table of this name
 		}
-		if remedy, missing := missingStatements[statement]; missing {
+		if remedy := cmp.Or(missingStatements[statement], foreignStatements[statement]); remedy != "" {
 			p.failMissing(statement, remedy)
 		}
 	}

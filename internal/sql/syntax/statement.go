@@ -86,7 +86,7 @@ func (p *parser) explain() *Explain {
 
 func (p *parser) drop() any {
 	if p.accept("MATERIALIZED", "TABLE") {
-		return &DropMaterializedTable{IfExists: p.accept("IF", "EXISTS"), Name: p.materializedName()}
+		return p.dropMaterialized()
 	}
 	if p.accept("CATALOG") {
 		return &Drop{Object: "CATALOG", IfExists: p.accept("IF", "EXISTS"), Name: []string{p.name()}}
