@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -22,7 +23,7 @@ import (
 	"github.com/flink-go/flink-go/internal/format/parquetfile"
 )
 
-// maxCachedDeletes bounds the keys and positions that are kept for later tasks. One task loads all that it needs.
+// maxCachedDeletes is how many keys and positions are loaded before those are dropped that the next task does not need.
 const maxCachedDeletes = 2 << 20
 
 // deleteCache has the content of one snapshot's delete files that apply to several data files.
@@ -37,6 +38,10 @@ type deleteCache struct {
 // keyScope is shared by the equality delete files that have the same columns and partition.
 type keyScope struct{ columns, partition string }
 
+func scopeOf(f *DataFile) keyScope {
+	return keyScope{fmt.Sprint(slices.Sorted(slices.Values(f.EqualityIDs))), f.PartitionKey()}
+}
+
 // deletedKeys merges equality delete files, so that a row takes one lookup however many there are.
 type deletedKeys struct {
 	fields    []ice.NestedField
@@ -47,9 +52,18 @@ type deletedKeys struct {
 // lock reserves the cache for a task.
 func (c *deleteCache) lock(task *Task) (unlock func()) {
 	c.mu.Lock()
-	if c.positions == nil || c.snapshot != task.Snapshot || task.Snapshot == 0 || c.size > maxCachedDeletes {
+	if c.positions == nil || c.snapshot != task.Snapshot || task.Snapshot == 0 {
 		c.snapshot, c.size = task.Snapshot, 0
 		c.positions, c.keys = map[string]map[string]*roaring64.Bitmap{}, map[keyScope]*deletedKeys{}
+	}
+	if c.size > maxCachedDeletes {
+		paths, scopes := map[string]bool{}, map[keyScope]bool{}
+		for i := range task.Deletes {
+			paths[task.Deletes[i].Path], scopes[scopeOf(&task.Deletes[i])] = true, true
+		}
+		maps.DeleteFunc(c.positions, func(path string, _ map[string]*roaring64.Bitmap) bool { return !paths[path] })
+		maps.DeleteFunc(c.keys, func(scope keyScope, _ *deletedKeys) bool { return !scopes[scope] })
+		c.size = 0
 	}
 	return c.mu.Unlock
 }
@@ -189,12 +203,11 @@ func (t *Table) applyEqualityDeletes(ctx context.Context, f *File) error {
 
 // loadKeys adds an equality delete file to the locked cache.
 func (t *Table) loadKeys(ctx context.Context, f *DataFile) (*deletedKeys, error) {
-	ids := slices.Sorted(slices.Values(f.EqualityIDs))
-	scope := keyScope{fmt.Sprint(ids), f.PartitionKey()}
+	scope := scopeOf(f)
 	keys := t.deletes.keys[scope]
 	if keys == nil {
 		keys = &deletedKeys{loaded: map[string]bool{}, sequences: map[string]int64{}}
-		for _, id := range ids {
+		for _, id := range f.EqualityIDs {
 			_, schema := t.field(id)
 			if schema == nil {
 				return nil, t.refusal("equality delete file %s has the field ID %d, which no schema has", f.Path, id)

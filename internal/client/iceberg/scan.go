@@ -235,7 +235,7 @@ func (s Scan) Retains(ctx context.Context, state []byte) (missing string, err er
 	}
 	since, gap := t.Since(t.Head(s.Ref), p.Snapshot)
 	if gap != nil {
-		return gap.Error(), nil //nolint:nilerr // it is the answer
+		return gap.Error(), nil
 	}
 	for _, snapshot := range since {
 		if _, removes, err := t.appended(ctx, snapshot); err != nil {

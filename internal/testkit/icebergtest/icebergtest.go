@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -146,9 +147,7 @@ var ErrOvertaken = errors.New("another commit conflicts with it")
 // Try lets the Java library read or change a table, which is named namespace.table.
 func (s *Server) Try(ctx context.Context, table, op string, args Op) ([]string, error) {
 	all := Op{"table": table, "op": op}
-	for key, value := range args {
-		all[key] = value
-	}
+	maps.Copy(all, args)
 	body, err := json.Marshal(all)
 	if err != nil {
 		return nil, err
