@@ -134,7 +134,8 @@ def compare(args: argparse.Namespace, db: MySQL, engines: list[Flink | FlinkGo])
     statements, changes = workload("orders", args.size)
     db.sql(statements)
     everything, sample = db.rows("orders", 1), db.rows("orders", SAMPLE)
-    print(f"{'':10}{'rows':>9}" + "".join(f"{type(e).__name__ + ' rows/CPU s':>21}{'MiB':>6}" for e in engines) + "  ratio")
+    titles = "".join(f"{type(engine).__name__ + ' rows/CPU s':>21}{'MiB':>6}" for engine in engines)
+    print(f"{'':10}{'rows':>9}{titles}  ratio")
     for phase, start, rows in ("snapshot", "", len(everything)), ("log", from_log, changes):
         line, times = f"{phase:10}{rows:9}", []
         for engine in engines:
@@ -172,7 +173,8 @@ def main() -> None:
             os.environ["FLINK_HOME"] = subprocess.check_output([SERVERS / "flink-cdc.sh", "home"], text=True).strip()
             flink = Flink(argparse.Namespace(flink={}), args, None)
             engines.insert(0, stack.enter_context(contextlib.closing(flink)))
-        db.control("start", "--default-time-zone=+00:00", "--innodb-buffer-pool-size=1G", "--innodb-redo-log-capacity=1G")
+        db.control("start", "--default-time-zone=+00:00", "--innodb-buffer-pool-size=1G",
+                   "--innodb-redo-log-capacity=1G")
         stack.callback(db.control, "stop")
         compare(args, db, engines)
         measure_memory(args, db)

@@ -130,9 +130,11 @@ func TestMySQLTablesAreJoinedIntoIceberg(t *testing.T) {
 	server, namespace := mysqltest.Start(t, "8.4"), l.lake.Namespace(t)
 	server.Open(t, "").Exec(l.example("shop.mysql"))
 	l.db, l.table = server.Open(t, "shop"), namespace+".sales"
-	l.db.Exec(fmt.Sprintf(`SET cte_max_recursion_depth = %d; INSERT INTO orders WITH RECURSIVE n (i) AS (SELECT 4 UNION ALL
-		SELECT i + 1 FROM n WHERE i < %[1]d) SELECT i, i %% %d, i / 100, '2025-01-01' + INTERVAL i %% 70 DAY FROM n;
-		INSERT IGNORE INTO customers SELECT DISTINCT customer, 'Cy', 'IT' FROM orders`, lakehouseOrders, lakehouseCustomers))
+	l.db.Exec(fmt.Sprintf(`SET cte_max_recursion_depth = %d; INSERT INTO orders WITH RECURSIVE n (i) AS
+		(SELECT 4 UNION ALL SELECT i + 1 FROM n WHERE i < %[1]d)
+		SELECT i, i %% %d, i / 100, '2025-01-01' + INTERVAL i %% 70 DAY FROM n;
+		INSERT IGNORE INTO customers SELECT DISTINCT customer, 'Cy', 'IT' FROM orders`,
+		lakehouseOrders, lakehouseCustomers))
 	l.m = cluster(t, machine.Options{JobManagers: 1, TaskManagers: 1,
 		Settings: []string{"taskmanager.numberOfTaskSlots=6"}})
 	if err := os.WriteFile(l.m.Path("password"), []byte("example\n"), 0o600); err != nil {

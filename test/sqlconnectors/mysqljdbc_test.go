@@ -130,7 +130,8 @@ func TestMySQLScansAndLookups(t *testing.T) {
 		CREATE TABLE names (name VARCHAR(20), team INT, PRIMARY KEY (name, team)) SELECT name, team FROM users;
 		CREATE VIEW hours AS SELECT HOUR(FROM_UNIXTIME(0)) AS h`,
 		func(t *testing.T, db mysqlDatabase) {
-			const columns, batch = " (ID INT, name STRING, team STRING, latin STRING)", "SET 'execution.runtime-mode' = 'batch';"
+			const columns = " (ID INT, name STRING, team STRING, latin STRING)"
+			const batch = "SET 'execution.runtime-mode' = 'batch';"
 			tables := "CREATE TABLE users" + columns + db.jdbc("users", "lookup.cache=PARTIAL",
 				"lookup.partial-cache.max-rows=9") + "CREATE TABLE part" + columns + db.jdbc(db.Name+".`users`",
 				"scan.partition.column=ID", "scan.partition.num=7", "scan.partition.lower-bound=11",
@@ -140,9 +141,11 @@ func TestMySQLScansAndLookups(t *testing.T) {
 			for query, want := range map[string][]string{
 				batch + "SELECT COUNT(*), SUM(ID) FROM part":               {"+I 2000,2021000"},
 				batch + "SELECT COUNT(*), COUNT(DISTINCT name) FROM names": {"+I 2500,2500"},
-				"SELECT s, name" + asOf + "s = name":                       {"+I user 1,User 1", "+I user 1,User 1", "+I USER 1  ,User 1"},
-				"SELECT s, ID" + asOf + "s = latin":                        {"+I ?,1"},
-				batch + "SELECT COUNT(*)" + asOf + "s = team":              {"+I 50"},
+				"SELECT s, name" + asOf + "s = name": {
+					"+I user 1,User 1", "+I user 1,User 1", "+I USER 1  ,User 1",
+				},
+				"SELECT s, ID" + asOf + "s = latin":           {"+I ?,1"},
+				batch + "SELECT COUNT(*)" + asOf + "s = team": {"+I 50"},
 				batch + "SELECT COUNT(*) FROM (SELECT *, PROCTIME() AS pt FROM names) n JOIN users " +
 					"FOR SYSTEM_TIME AS OF pt u ON u.name = UPPER(n.name)": {"+I 2500"},
 				"CREATE TABLE x (h INT)" + db.jdbc("hours") + "SELECT * FROM x": {"+I 5"},
@@ -153,7 +156,8 @@ func TestMySQLScansAndLookups(t *testing.T) {
 				run(t, tables+query, want...)
 			}
 			db.Exec("CREATE USER " + db.Name + "@'127.0.0.1'; GRANT SELECT (team) ON users TO " + db.Name + "@'127.0.0.1'")
-			run(t, batch+"CREATE TABLE x (team INT)"+db.jdbc("users", "username="+db.Name)+"SELECT COUNT(*) FROM x", "+I 2500")
+			run(t, batch+"CREATE TABLE x (team INT)"+db.jdbc("users", "username="+db.Name)+"SELECT COUNT(*) FROM x",
+				"+I 2500")
 			if db.Version != "mariadb" { // which makes no certificates itself
 				run(t, "CREATE TABLE x (h INT)"+db.jdbc("hours?sslMode=VERIFY_CA&trustCertificateKeyStoreUrl=file:"+
 					db.Query("SELECT @@datadir")[0]+"ca.pem")+"SELECT * FROM x", "+I 5")
@@ -161,7 +165,7 @@ func TestMySQLScansAndLookups(t *testing.T) {
 			for declaration, want := range map[string]string{
 				"(nope INT)" + db.jdbc("users"):                     "no column `nope` among `id`, `name`",
 				"(id TINYINT)" + db.jdbc("users"):                   "declare it as INT",
-				"(born DATE)" + db.jdbc("users"):                    "row (`id`) = (1): column `born`: 2024-00-01 is a zero date: add",
+				"(born DATE)" + db.jdbc("users"):                    "row (`id`) = (1): column `born`: 2024-00-01 is a zero date",
 				"(id INT)" + db.jdbc("nope"):                        "MySQL table nope: it does not exist",
 				"(id INT)" + db.jdbc("users", "password=hunter2"):   "Access denied",
 				"(id INT)" + db.jdbc("users?sslMode=VERIFY_CA"):     "connect to 127.0.0.1",

@@ -36,8 +36,8 @@ type statements struct {
 	begin, insert, onConflict string
 }
 
-// useOwnOffset puts a session in the offset that its own time zone has now. Defaults such as NOW() then have their usual
-// values, and an instant can still be written in the hour that a change of clocks repeats.
+// useOwnOffset puts a session in the offset that its own time zone has now. Defaults such as NOW() then have their
+// usual values, and an instant can still be written in the hour that a change of clocks repeats.
 const useOwnOffset = useOwnZone + `; SET @flink_go_offset = TIMESTAMPDIFF(MINUTE, UTC_TIMESTAMP(), NOW());
 	SET time_zone = CONCAT(IF(@flink_go_offset < 0, '-', '+'), ABS(@flink_go_offset) DIV 60, ':',
 		LPAD(ABS(@flink_go_offset) MOD 60, 2, '0')); `

@@ -210,7 +210,8 @@ func TestMirrorAppliesChangesInOrder(t *testing.T) {
 // A failure can repeat the changes from any point, after the table has got them up to any later one.
 func TestReplaysConvergeDespiteAUniqueIndex(t *testing.T) {
 	type change = changelog.Change[pair]
-	onEachServer(t, "CREATE TABLE a (k CHAR(2) PRIMARY KEY, v CHAR(2) UNIQUE)", func(t *testing.T, db *mysqltest.Database) {
+	const schema = "CREATE TABLE a (k CHAR(2) PRIMARY KEY, v CHAR(2) UNIQUE)"
+	onEachServer(t, schema, func(t *testing.T, db *mysqltest.Database) {
 		for seed := range prereq.Size[uint64](6, 200) {
 			random, rows := rand.New(rand.NewPCG(seed, 1)), map[string]string{}
 			var changes []change

@@ -37,7 +37,9 @@ initialize() {
   mv "$TEMPLATE.new" "$TEMPLATE"
 }
 # answers also succeeds once the server has ended, so that a wrong flag is reported at once.
-answers() { ! alive "$NAME" || { : <>"/dev/tcp/127.0.0.1/$PORT" && grep -q 'ready for connections' "$RUN/$NAME.log"; }; }
+answers() {
+  ! alive "$NAME" || { : <>"/dev/tcp/127.0.0.1/$PORT" && grep -q 'ready for connections' "$RUN/$NAME.log"; }
+}
 run() {
   background "$NAME" "$SERVER" --no-defaults --user="$(id -un)" --datadir="$TOP" --tmpdir="$TOP" --socket=server.sock \
     --bind-address=127.0.0.1 --port="$PORT" --server-id="$PORT" --binlog-row-metadata=FULL --max-connections=500 \
@@ -56,7 +58,7 @@ install)
   # Unlike mariadb-server, these packages start no service.
   elif [ "$VERSION" = mariadb ]; then apt_install mariadb-server-core mariadb-client-core
   elif command -v micromamba >/dev/null; then
-    micromamba create -q -y -p "$HOME_DIR" --override-channels -c conda-forge "mysql-server=$release" "mysql-client=$release"
+    micromamba create -q -y -p "$HOME_DIR" --override-channels -c conda-forge mysql-{server,client}"=$release"
   else echo "MySQL needs micromamba, which is not installed" >&2; exit 0
   fi
   [ -d "$TEMPLATE" ] || initialize ;;

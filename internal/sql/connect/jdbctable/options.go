@@ -41,7 +41,8 @@ var jdbcOptions = option.Declare("jdbc", "",
 	option.Integer("sink.max-retries", "3", 0, math.MaxInt32, "How often an at-least-once sink repeats a batch after "+
 		"a lost connection or a conflict, with pauses of 0, 1, 2 and more seconds").OnceIgnored().OnEdit(option.IsFree),
 	option.Choice("sink.delivery-guarantee", "at-least-once", "`exactly-once` writes when a checkpoint completes. "+
-		"It is only for PostgreSQL, and Flink does not have it", "at-least-once", "exactly-once", "none").OnEdit(option.IsFree),
+		"It is only for PostgreSQL, and Flink does not have it", "at-least-once", "exactly-once", "none").
+		OnEdit(option.IsFree),
 	option.Text("sink.transactional-id-prefix", "", "A name that is unique in the database, to append exactly once").
 		OnEdit(option.IsFree),
 	option.Family("", connect.LookupCacheOptions),

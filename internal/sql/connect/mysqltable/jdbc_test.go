@@ -12,7 +12,8 @@ import (
 )
 
 func jdbcTable(urlAndOptions string) *connect.Table {
-	return connecttest.Table(connecttest.IDAndName, strings.Fields("connector=jdbc table-name=t url=jdbc:"+urlAndOptions)...)
+	return connecttest.Table(connecttest.IDAndName,
+		strings.Fields("connector=jdbc table-name=t url=jdbc:"+urlAndOptions)...)
 }
 
 func TestJDBCOptions(t *testing.T) {

@@ -87,7 +87,8 @@ func keepsKey(t types.Type, c mysql.Column, inUTC bool) bool {
 	const microseconds = 6
 	switch c.Kind {
 	case mysql.Integer, mysql.Decimal:
-		return c.Type != "year" && (t.IsInteger() || t.Kind == types.Boolean || t.Kind == types.Decimal && t.Scale <= c.Scale)
+		return c.Type != "year" &&
+			(t.IsInteger() || t.Kind == types.Boolean || t.Kind == types.Decimal && t.Scale <= c.Scale)
 	case mysql.Text, mysql.Binary:
 		return vector.ClassOf(t) == vector.Strings && strings.HasPrefix(c.Type, "var") && !c.HasSpellings()
 	case mysql.DateTime, mysql.Timestamp:
