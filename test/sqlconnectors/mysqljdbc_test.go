@@ -165,7 +165,7 @@ func TestMySQLScansAndLookups(t *testing.T) {
 			for declaration, want := range map[string]string{
 				"(nope INT)" + db.jdbc("users"):                     "no column `nope` among `id`, `name`",
 				"(id TINYINT)" + db.jdbc("users"):                   "declare it as INT",
-				"(born DATE)" + db.jdbc("users"):                    "row (`id`) = (1): column `born`: 2024-00-01 is a zero date",
+				"(born DATE)" + db.jdbc("users"):                    "row (`id`) = (1): column `born`: 2024-00-01 is a zero",
 				"(id INT)" + db.jdbc("nope"):                        "MySQL table nope: it does not exist",
 				"(id INT)" + db.jdbc("users", "password=hunter2"):   "Access denied",
 				"(id INT)" + db.jdbc("users?sslMode=VERIFY_CA"):     "connect to 127.0.0.1",

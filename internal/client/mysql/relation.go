@@ -156,7 +156,7 @@ func (t *Table) selected(c *Column) string {
 // Describe returns the whole table.
 func (r *Relation) Describe(ctx context.Context) (*Table, error) {
 	d, err := r.open(ctx)
-	defer d.Close()
+	d.Close()
 	return d.Table, r.failed(err)
 }
 

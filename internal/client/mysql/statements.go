@@ -83,28 +83,23 @@ func isConflict(err error) bool {
 func (s *statements) transaction(edits []edit) string {
 	var b strings.Builder
 	b.WriteString(s.begin)
-	for i, e := range edits {
-		switch continues := i > 0 && edits[i-1].op == e.op; {
-		case e.op == Put && continues:
-			b.WriteString(",")
-		case e.op == Put:
-			b.WriteString(s.insert)
-		case e.op == Remove && continues:
-			b.WriteString(" OR ")
-		default:
-			b.WriteString("; DELETE FROM " + s.table + " WHERE ")
+	for len(edits) > 0 {
+		op, begin, separator, end := edits[0].op, "; DELETE FROM "+s.table+" WHERE ", " OR ", ""
+		if op == Put {
+			begin, separator, end = s.insert, ",", s.onConflict
 		}
-		b.WriteString(e.sql)
-		if e.op == Put && (i+1 == len(edits) || edits[i+1].op != Put) {
-			b.WriteString(s.onConflict)
+		for ; len(edits) > 0 && edits[0].op == op; edits, begin = edits[1:], separator {
+			b.WriteString(begin)
+			b.WriteString(edits[0].sql)
 		}
+		b.WriteString(end)
 	}
 	return b.String() + "; COMMIT"
 }
 
 // cost returns the most that an edit adds to a transaction, after one with a given operation.
 func (s *statements) cost(e edit, continues bool) int {
-	if continues && e.op != Clear {
+	if continues {
 		return len(e.sql) + len(" OR ")
 	}
 	return len(e.sql) + len(s.insert) + len(s.onConflict) + len("; DELETE FROM  WHERE ")
