@@ -53,6 +53,9 @@ func TestOnlyAConnectorKnowsItsName(t *testing.T) {
 		connectFolder + "/filetable":  {"internal/sql/infer"},
 		connectFolder + "/nettytable": {"internal/sql/binder", "internal/sql/session"},
 	}
+	dialects := map[string][]string{ // These packages complete a connector for one kind of database.
+		connectFolder + "/jdbctable": {connectFolder + "/mysqltable", connectFolder + "/pgtable"},
+	}
 	files, paths := map[*ast.File]string{}, map[*ast.File]string{}
 	eachSyntax(t, func(path, pkg string, _ func(ast.Node) token.Position, f *ast.File) {
 		if folderOf(pkg, engine) != "" && !strings.HasSuffix(path, "_test.go") {
@@ -74,7 +77,7 @@ func TestOnlyAConnectorKnowsItsName(t *testing.T) {
 			switch imported, links := imports(f, module+"/"+owner), pkg == connectFolder+"/builtin"; {
 			case links && !imported:
 				t.Errorf("%s does not import %s", paths[f], owner)
-			case imported && !links && !slices.Contains(declaresTables[owner], pkg):
+			case imported && !links && !slices.Contains(slices.Concat(declaresTables[owner], dialects[owner]), pkg):
 				t.Errorf("%s must not import %s: ask for a trait", paths[f], owner)
 			}
 		}

@@ -176,6 +176,24 @@ func TestMySQLScansAndLookups(t *testing.T) {
 		})
 }
 
+func TestConditionsMeanTheSameInMySQLLookupsAndScans(t *testing.T) {
+	withEachMySQL(t, `CREATE TABLE dim (id INT PRIMARY KEY, s VARCHAR(9), b TINYINT(1), e ENUM('N', 'Y'));
+		INSERT INTO dim VALUES (1, 'a', 2, 'Y'), (2, 'A', 1, 'N'), (3, 'x', -1, 'Y'), (4, 'x', 0, NULL)`,
+		func(t *testing.T, db mysqlDatabase) {
+			tables := "SET 'parallelism.default' = '1'; CREATE TABLE dim (id INT, s STRING, b BOOLEAN, e BOOLEAN)" +
+				db.jdbc("dim") + "CREATE TABLE v (k INT, name STRING, flag BOOLEAN, pt AS PROCTIME())" +
+				inFile(t, "csv", "1,a,true\n2,b,true\n3,c,true\n4,d,false\n")
+			const join = "SELECT id FROM v JOIN dim FOR SYSTEM_TIME AS OF pt ON "
+			for condition, want := range map[string][]string{
+				"k = id AND b = TRUE": {"+I 1", "+I 2", "+I 3"}, "k = id AND b = flag": {"+I 1", "+I 2", "+I 3", "+I 4"},
+				"k = id AND e = flag": {"+I 1", "+I 3"}, "k = id WHERE s = 'a'": {"+I 1"}, "k = id AND s = 'A'": {"+I 2"},
+				"name = s WHERE name = 'a'": {"+I 1", "+I 2"},
+			} {
+				run(t, tables+join+condition, want...)
+			}
+		})
+}
+
 // The oracle is the server, which runs the changes one by one.
 func TestMySQLUpsertsMatchKeysAsTheServerDoes(t *testing.T) {
 	withEachMySQL(t, "DO 0", func(t *testing.T, db mysqlDatabase) {

@@ -72,7 +72,11 @@ func (l *Lookup) find(ctx context.Context, first int, found [][][][]byte, text K
 	for k := range conditions {
 		parts := make([]string, len(l.key))
 		for i := range l.key {
-			parts[i] = d.equals(&l.key[i], text(first+k, i, &l.key[i]))
+			if value := text(first+k, i, &l.key[i]); l.relation.Booleans[i] {
+				parts[i] = l.key[i].hasTruth(string(value) == "1" || string(value) == "true")
+			} else {
+				parts[i] = d.equals(&l.key[i], value)
+			}
 		}
 		conditions[k] = "(" + strings.Join(parts, " AND ") + ")"
 	}
@@ -106,6 +110,20 @@ func (t *Table) equals(c *Column, text []byte) string {
 	converted := "CONVERT(" + literal + " USING " + c.Charset + ")" // with a ? for each character that it lacks
 	return fmt.Sprintf("%s = %s COLLATE %s AND CAST(CONVERT(%[2]s USING utf8mb4) AS BINARY) = _binary%[4]s",
 		name, converted, c.Collation, literal)
+}
+
+// hasTruth returns the condition that a column is read as a given boolean. Every number but 0 is true.
+func (c *Column) hasTruth(truth bool) string {
+	switch {
+	case c.Kind <= Bit && truth:
+		return c.Quoted() + " <> 0"
+	case c.Kind <= Bit:
+		return c.Quoted() + " = 0"
+	case truth:
+		return "LOWER(TRIM(" + c.Quoted() + ")) IN ('true', 't', 'yes', 'y', '1')"
+	default:
+		return "LOWER(TRIM(" + c.Quoted() + ")) IN ('false', 'f', 'no', 'n', '0')"
+	}
 }
 
 func (c *Column) canHold(text []byte) bool {

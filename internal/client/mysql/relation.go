@@ -18,6 +18,8 @@ type Relation struct {
 	Columns       []string
 	// Key identifies the rows that a sink upserts. If it is nil, that is the primary key.
 	Key []string
+	// Booleans says for each part of the Key of a lookup whether it is read as true or false.
+	Booleans []bool
 	// Between, unless it is nil, selects the rows of a scan.
 	Between *Bounds
 	// Retries is how often a lookup or a batch is repeated in a new session.

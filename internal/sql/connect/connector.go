@@ -55,6 +55,9 @@ type Traits struct {
 	Columnar bool
 	// SearchesVectors says that lookups know Table.Search.
 	SearchesVectors bool
+	// IgnoresCase says that a lookup usually finds other spellings of its key too. A comparison with a constant is then
+	// checked again, so that it means the same as in a scan.
+	IgnoresCase bool
 
 	// Overwrites says that the sink supports INSERT OVERWRITE.
 	Overwrites bool

@@ -92,7 +92,9 @@ func lookupJoin(n *Node, j Join, left *Node, on []*expr.Expr) *Node {
 			if within(key, 0, width) && within(other, width, len(n.Columns)) {
 				if column, ok := storedColumn(inline(Shift(other, -width), op.Exprs)); ok {
 					keys, op.TableKeys = append(keys, key), append(op.TableKeys, column)
-					continue
+					if len(ColumnsOf(key)) > 0 || !op.Table.Traits().IgnoresCase {
+						continue
+					}
 				}
 			}
 		}

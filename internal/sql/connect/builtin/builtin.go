@@ -5,6 +5,7 @@ import (
 	_ "github.com/flink-go/flink-go/internal/sql/connect/datagentable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/filetable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/icebergtable"
+	_ "github.com/flink-go/flink-go/internal/sql/connect/jdbctable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/kafkatable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/mysqltable"
 	_ "github.com/flink-go/flink-go/internal/sql/connect/nettytable"

@@ -17,7 +17,8 @@ import (
 
 // Dialect is the connector for one kind of database.
 type Dialect struct {
-	Drivers []string // the values of the option driver
+	Drivers     []string // the values of the option driver
+	IgnoresCase bool     // see connect.Traits
 	// Open reads the options that are not common. It returns a connect.Searchable and connect.Describer.
 	Open func(t *connect.Table, common Options, o *option.Values) connect.Connector
 }
@@ -29,8 +30,12 @@ var dialects = map[string]Dialect{}
 func Register(scheme string, d Dialect) { dialects[scheme] = d }
 
 func init() {
-	connect.Register("jdbc", open, func(map[string]string) connect.Traits {
-		return connect.Traits{EndsEarly: true, SearchesVectors: true, KeysByValue: true, Describes: true}
+	connect.Register("jdbc", open, func(options map[string]string) connect.Traits {
+		scheme, _, _ := strings.Cut(strings.TrimPrefix(options["url"], "jdbc:"), "://")
+		return connect.Traits{
+			EndsEarly: true, SearchesVectors: true, KeysByValue: true, Describes: true,
+			IgnoresCase: dialects[scheme].IgnoresCase,
+		}
 	})
 }
 

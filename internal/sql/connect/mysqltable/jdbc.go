@@ -21,7 +21,7 @@ import (
 func init() {
 	drivers := []string{"com.mysql.cj.jdbc.Driver", "com.mysql.jdbc.Driver", "org.mariadb.jdbc.Driver"}
 	for _, scheme := range []string{"mysql", "mariadb"} {
-		jdbctable.Register(scheme, jdbctable.Dialect{Drivers: drivers, Open: newJDBC})
+		jdbctable.Register(scheme, jdbctable.Dialect{Drivers: drivers, IgnoresCase: true, Open: newJDBC})
 	}
 }
 
@@ -173,7 +173,7 @@ func (j *jdbc) Lookup(key []int) (*connect.Lookup, error) {
 	r := j.relation(fields)
 	r.Retries = j.LookupRetries
 	for _, c := range key {
-		r.Key = append(r.Key, j.Columns[c].Name)
+		r.Key, r.Booleans = append(r.Key, j.Columns[c].Name), append(r.Booleans, j.Columns[c].Type.Kind == types.Boolean)
 	}
 	return &connect.Lookup{Cache: j.Cache, Open: func(keys []connect.Column) connect.Fetcher {
 		return &rowFetcher{mysql.NewLookup(r), rowParser{values: j.newValues(), fields: fields}, keys}

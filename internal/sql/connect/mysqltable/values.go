@@ -148,7 +148,9 @@ func (v *values) parseTime(t *types.Type, c *mysql.Column, text string) (x vecto
 func (v *values) append(dst []byte, t *types.Type, c *mysql.Column, x vector.Value) ([]byte, error) {
 	switch t.Kind {
 	case types.Boolean:
-		return strconv.AppendInt(dst, x.Int, 10), nil
+		if c.Kind != mysql.Enum && c.Kind != mysql.Set { // which would take a number for the index of a label
+			return strconv.AppendInt(dst, x.Int, 10), nil
+		}
 	case types.Float, types.Double:
 		if t.Kind == types.Float && c.Kind != mysql.Float && c.Kind != mysql.Double {
 			return strconv.AppendFloat(dst, x.Float, 'g', -1, 32), nil
