@@ -352,3 +352,16 @@ func TestIcebergStatementsOfAProgramRunOnlyInItsClient(t *testing.T) {
 	}
 	l.run("SHOW TABLES", "+I t")
 }
+
+func TestIcebergOverwrite(t *testing.T) {
+	l := newLake(t, `CREATE TABLE t (id INT, n INT, p STRING, PRIMARY KEY (id) NOT ENFORCED) PARTITIONED BY (p);
+		INSERT INTO t VALUES (1, 0, 'a'), (2, 0, 'b'), (3, 0, ''), (4, 0, NULL), (5, 0, 'a')`)
+	const all = "SELECT * FROM t"
+	// A key also leaves the partitions that stay.
+	l.run("INSERT OVERWRITE t SELECT id + 1, 1, 'a' FROM t WHERE id = 1;"+all, "+I 2,1,a", "+I 3,0,", "+I 4,0,null")
+	l.run("INSERT OVERWRITE t PARTITION (p = '') SELECT id, n FROM t WHERE id < 0;"+all, "+I 2,1,a", "+I 4,0,null")
+	l.run("INSERT OVERWRITE t PARTITION (p = 'a') VALUES (6, 2);"+all, "+I 4,0,null", "+I 6,2,a")
+	l.Want(t, l.database+".t", icebergtest.Rows(t, []any{4, 0, nil}, []any{6, 2, "a"}))
+	l.wantError(`EXECUTE STATEMENT SET BEGIN INSERT OVERWRITE t VALUES (1, 1, 'a');
+		INSERT INTO t VALUES (2, 2, 'a'); END`, "one overwrites it")
+}
