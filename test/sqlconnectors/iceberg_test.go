@@ -18,9 +18,14 @@ import (
 	"github.com/flink-go/flink-go/api/table"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/client/iceberg"
+	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/jobbinary"
 	"github.com/flink-go/flink-go/internal/control/shipped"
+	"github.com/flink-go/flink-go/internal/sql/connect"
+	"github.com/flink-go/flink-go/internal/sql/connect/connecttest"
 	"github.com/flink-go/flink-go/internal/sql/session"
+	"github.com/flink-go/flink-go/internal/sql/types"
+	"github.com/flink-go/flink-go/internal/sql/vector"
 	"github.com/flink-go/flink-go/internal/testkit/icebergtest"
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
@@ -364,4 +369,49 @@ func TestIcebergOverwrite(t *testing.T) {
 	l.Want(t, l.database+".t", icebergtest.Rows(t, []any{4, 0, nil}, []any{6, 2, "a"}))
 	l.wantError(`EXECUTE STATEMENT SET BEGIN INSERT OVERWRITE t VALUES (1, 1, 'a');
 		INSERT INTO t VALUES (2, 2, 'a'); END`, "one overwrites it")
+}
+
+// The rows that a refill compares were written by an earlier query, and need not fit the types of the new one.
+func TestIcebergTargetOfARefill(t *testing.T) {
+	l := newLake(t, `CREATE TABLE t (id INT PRIMARY KEY NOT ENFORCED, s STRING, n BIGINT, r ROW<a INT>);
+		INSERT INTO t VALUES (1, 'longer', 5000000000, ROW(CAST(NULL AS INT))); ALTER TABLE t ADD c BIGINT`)
+	notNull := func(k types.Kind) types.Type { return types.Of(k).WithNotNull(true) }
+	target := connecttest.Table([]connect.Column{
+		{Name: "id", Type: notNull(types.Int)}, {Name: "s", Type: types.Type{Kind: types.Varchar, Precision: 2}},
+		{Name: "n", Type: notNull(types.Int)}, {Name: "c", Type: notNull(types.BigInt)},
+		{Name: "r", Type: types.RowOf(types.Field{Name: "a", Type: notNull(types.Int)})},
+	}, "connector=iceberg", "uri="+l.URI, "catalog-database="+l.database)
+	source, err := connect.OpenPresent(target, "sink")
+	must(t, err)
+	var got []vector.Value
+	_, err = job.Execute(t.Context(), "test", func(env *stream.Env) {
+		stream.ForEach(stream.From(env.Parallelism(1), source), func(b vector.Batch) error {
+			for i := range b.Columns {
+				got = append(got, b.Columns[i].Get(0))
+			}
+			return nil
+		})
+	})
+	want := []vector.Value{{Int: 1}, {Str: "longer"}, {Int: 5e9}, {Null: true}, {Str: vector.PackedNull}}
+	if must(t, err); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestNewMaterializedTableWarnsOfRowsInIceberg(t *testing.T) {
+	l := newLake(t, "CREATE TABLE t (n INT); CREATE TABLE e (n INT); INSERT INTO t VALUES (1)")
+	for name, want := range map[string]bool{"t": true, "e": false, "missing": false} {
+		script := session.Script{
+			Catalog: func() (*catalog.Catalog, error) { return new(catalog.Catalog), nil },
+			Text: fmt.Appendf(nil, `CREATE TABLE g (n INT) WITH ('connector' = 'datagen');
+				CREATE MATERIALIZED TABLE cluster.%s
+				WITH ('connector' = 'iceberg', 'uri' = '%s', 'catalog-database' = '%s')
+				AS SELECT n FROM g`, name, l.URI, l.database),
+		}
+		var warnings string
+		_, err := session.NewPlan(script, nil, func(text string) { warnings += text })
+		if must(t, err); strings.Contains(warnings, "has rows already") != want {
+			t.Errorf("table %s: got the warnings %q", name, warnings)
+		}
+	}
 }

@@ -42,7 +42,7 @@ func (c *committer) checkRestored(ctx context.Context, tx *transaction, committe
 		return false, stream.Permanent(errors.New(problem + ": to go on without those rows, allow state that is " +
 			"not restored"))
 	}
-	drops.Notice(c.log, "restored transaction is not committed", "reason", problem)
+	c.log.Warn("restored transaction is not committed", "reason", problem)
 	return true, nil
 }
 

@@ -75,7 +75,7 @@ func TestTransformsAgreeWithTheLibrary(t *testing.T) {
 	} {
 		fields := []ice.NestedField{{ID: 1, Name: "c", Type: typ}}
 		f := must(shapeOf(fields)).leaves[0]
-		for _, name := range strings.Fields("identity bucket[1] bucket[1000] truncate[3] year month day hour") {
+		for name := range strings.FieldsSeq("identity bucket[1] bucket[1000] truncate[3] year month day hour") {
 			transform := must(ice.ParseTransform(name))
 			for i := 0; i < 300 && transform.CanTransform(typ); i++ {
 				plain := randomPlain(r, f)

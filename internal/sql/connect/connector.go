@@ -69,6 +69,8 @@ type Traits struct {
 	ExactKeys bool
 	// KeysByValue says that the sink can also delete the rows that were written under another declaration of the key.
 	KeysByValue bool
+	// TellsIfEmpty says that Target.HasRows is quick enough to ask while a statement is planned.
+	TellsIfEmpty bool
 
 	// IsTopic says that the table is a topic of Job Pipeline, whose name is in the option 'topic'.
 	IsTopic bool

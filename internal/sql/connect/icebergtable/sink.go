@@ -3,6 +3,7 @@ package icebergtable
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 
 	ice "github.com/apache/iceberg-go"
@@ -115,6 +116,15 @@ func (t *table) hasRows(ctx context.Context) (found bool, err error) {
 
 // present reads the current rows, whatever the table's options for reading say.
 func (t *table) present(string) (stream.Source[vector.Batch], error) {
+	if !t.mustExist { // Otherwise its types are the stored ones.
+		declared, stored := *t.Table, *t
+		declared.Columns = slices.Clone(t.Columns)
+		for i := range declared.Columns {
+			declared.Columns[i].Type = widest(declared.Columns[i].Type)
+		}
+		stored.Table = &declared
+		t = &stored
+	}
 	source := t.read(iceberg.Scan{Catalog: t.server.config(), Table: t.qualified()}, t.AllColumns())
 	enumerate := source.Enumerate
 	source.Enumerate = func(ctx *stream.RuntimeContext, found func(...stream.Split)) error {
@@ -125,6 +135,37 @@ func (t *table) present(string) (stream.Source[vector.Batch], error) {
 		return enumerate(ctx, found)
 	}
 	return source, nil
+}
+
+// widest returns the type with the most values that a vector holds in the same way. The rows that a refill compares are
+// from an earlier query, so they may lack a NOT NULL column, or have longer values.
+func widest(t types.Type) types.Type {
+	switch t.NotNull = false; {
+	case t.IsInteger():
+		t.Kind = types.BigInt
+	case t.IsFloat():
+		t.Kind = types.Double
+	case t.IsText():
+		t = types.String()
+	case t.Kind == types.Varbinary:
+		t = types.Bytes()
+	case t.IsTimestamp() || t.Kind == types.Time:
+		t.Precision = microseconds
+	case t.Kind == types.Decimal && t.Precision <= types.MaxShortDecimal:
+		t.Precision = types.MaxShortDecimal
+	case t.Kind == types.Decimal:
+		t.Precision = types.MaxDecimal
+	case t.Kind == types.Row:
+		t.Fields = slices.Clone(t.Fields)
+		for i := range t.Fields {
+			t.Fields[i].Type = widest(t.Fields[i].Type)
+		}
+	case t.Key != nil:
+		t.Key, t.Elem = new(widest(*t.Key)), new(widest(*t.Elem))
+	case t.Elem != nil:
+		t.Elem = new(widest(*t.Elem))
+	}
+	return t
 }
 
 func (t *table) encode(b *vector.Batch, rows *icebergsink.Rows) error {
