@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -240,7 +241,8 @@ func (c *committer) upsert(
 	}
 	same := func(a, b ice.NestedField) bool { return a.ID == b.ID && a.Type.Equals(b.Type) }
 	if c.index == nil || !slices.EqualFunc(fields, c.index.key, same) {
-		c.index = newIndex(fields, c.IndexMemory)
+		// A worker that ran out of memory could not say why.
+		c.index = newIndex(fields, min(c.IndexMemory, debug.SetMemoryLimit(-1)/2))
 	}
 	if err := c.index.sync(ctx, c.table, tasks); err != nil {
 		return err

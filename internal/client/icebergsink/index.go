@@ -138,7 +138,8 @@ func (x *index) scan(
 		}
 		if x.live > x.maxKeys {
 			return nil, stream.Permanent(fmt.Errorf("its index is full with %d keys, at %d bytes each: raise "+
-				"'sink.index-memory', or IndexMemory in a Go job, and restore the job", x.maxKeys, keyBytes))
+				"'sink.index-memory' (IndexMemory in a Go job), or taskmanager.memory.process.size if the index has "+
+				"half of the worker's memory, and restore the job", x.maxKeys, keyBytes))
 		}
 	}
 	if err != io.EOF { //nolint:errorlint // A wrapped one is a truncated file.
