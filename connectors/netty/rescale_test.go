@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -110,9 +111,13 @@ func TestSubscriberRescales(t *testing.T) {
 	var w world
 	for i, parallelism := range []int{2, 3, 1} {
 		breaks, last := never, i == 2
+		var passed sync.Map // A restore commits the records of the earlier run, which prove no checkpoint of this one.
 		if !last {
-			before := w.size()
-			breaks = after(uint64(i+1)*records/3, func() bool { return w.size() > before })
+			breaks = after(uint64(i+1)*records/3, func() bool {
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				return slices.ContainsFunc(w.records, func(n uint64) bool { _, ok := passed.Load(n); return ok })
+			})
 		}
 		_, err := job.Execute(t.Context(), "subscriber", func(env *stream.Env) {
 			env.Parallelism(parallelism).RestartStrategy(stream.NoRestart()).
@@ -122,6 +127,7 @@ func TestSubscriberRescales(t *testing.T) {
 				if breaks(n) {
 					panic("it breaks here")
 				}
+				passed.Store(n, nil)
 				return n
 			}).UID("checked"), w.sink()).UID("sink")
 		})
