@@ -36,7 +36,9 @@ func Blank(filled *checkpoint.Metadata) *checkpoint.Metadata {
 func isInFlight(s *pb.StateSection) bool { return s.GetKind() == string(snapshot.Channel) }
 
 // sinkOf returns the UID of an operator, or that of the sink for which it commits.
-func sinkOf(ref *pb.OperatorRef) string { return strings.TrimPrefix(ref.GetUid(), function.CommitterPrefix) }
+func sinkOf(ref *pb.OperatorRef) string {
+	return strings.TrimPrefix(ref.GetUid(), function.CommitterPrefix)
+}
 
 // Join returns the checkpoint. It combines the state of the filling job with that of the halted job's sinks and kept
 // statements, and refers to the files of both.

@@ -11,7 +11,7 @@ import (
 // Cursor reads the values of one column. At the end and after an error it yields nulls that start a row.
 type Cursor struct {
 	*Pages
-	Index int // the column index that its values get
+	Index  int // the column index that its values get
 	taken  int // entries of the page that were made ready
 	used   int // values among them
 	buffer [128]parquet.Value

@@ -53,11 +53,12 @@ type Disk struct {
 	cache *pebble.Cache
 	files *pebble.FileCache
 
-	mu      sync.Mutex
-	opened  int    // number of stores opened so far, for unique names
-	memory  int64  // the current limit
-	lent    int64  // bytes of the cache that the indexes of logs use instead
-	release func() // ends the reservation of the part of the cache that must stay empty
+	mu     sync.Mutex
+	opened int   // number of stores opened so far, for unique names
+	memory int64 // the current limit
+	lent   int64 // bytes of the cache that the indexes of logs use instead
+	// release ends the reservation of the part of the cache that must stay empty. As a pointer, it keeps Disk comparable.
+	release *func()
 }
 
 // prefix starts the name of every worker directory.
@@ -114,9 +115,9 @@ func (d *Disk) Resize(memory int64) {
 // reserve keeps part of the cache empty, because a cache cannot be resized. The caller holds mu.
 func (d *Disk) reserve() {
 	if d.release != nil {
-		d.release()
+		(*d.release)()
 	}
-	d.release = d.cache.Reserve(int(max(d.cfg.MaxMemory-d.memory, 0)/2 + d.lent))
+	d.release = new(d.cache.Reserve(int(max(d.cfg.MaxMemory-d.memory, 0)/2 + d.lent)))
 }
 
 // lend shrinks the cache by one step, and returns its size in bytes, or 0 if no more can be spared. An index saves far

@@ -116,7 +116,7 @@ func open(ctx context.Context, u *url.URL) (*blob.Bucket, error) {
 		}
 		options := client.Options()
 		options.DisableLogOutputChecksumValidationSkipped = true // otherwise each range read logs to stderr
-		if options.Credentials != nil { // nil: anonymous
+		if options.Credentials != nil {                          // nil: anonymous
 			options.Credentials = requestCredentials{options.Credentials}
 		}
 		return s3blob.OpenBucket(ctx, awss3.New(options, retries), u.Host, encryption(query))
