@@ -252,8 +252,8 @@ func narrowNumbers(v reflect.Value) {
 	case reflect.Pointer:
 		narrowNumbers(v.Elem())
 	case reflect.Struct:
-		for i := range v.NumField() {
-			narrowNumbers(v.Field(i))
+		for _, field := range v.Fields() {
+			narrowNumbers(field)
 		}
 	case reflect.Slice, reflect.Array:
 		for i := 0; i < v.Len() && v.Type().Elem().Kind() != reflect.Uint8; i++ {

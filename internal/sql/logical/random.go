@@ -7,8 +7,8 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/syntax"
 )
 
-// RepeatedRandom returns the position of a call such as RAND() that several inputs of an operator compute, or several of
-// the plans. Such a call is in a view that is read twice, whose readers need not get the same values.
+// RepeatedRandom returns the position of a call such as RAND() that several inputs of an operator compute, or several
+// plans. Such a call is in a view that is read twice, whose readers need not get the same values.
 func RepeatedRandom(plans ...*Node) (at syntax.Pos, found bool) {
 	repeated, known := 0, map[*Node]map[int]bool{}
 	var sitesOf func(siblings []*Node) map[int]bool

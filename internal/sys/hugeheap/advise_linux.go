@@ -52,7 +52,7 @@ func readSetting(path string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// canMap reports whether the limits of the process allow so many more addresses. If the runtime met one, it would crash.
+// canMap reports whether the process may have so many more addresses. If the runtime met a limit, it would crash.
 func canMap(size int) bool {
 	probe, err := syscall.Mmap(-1, 0, size, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON)
 	return err == nil && syscall.Munmap(probe) == nil
