@@ -169,6 +169,11 @@ func (t *trial) moveToKafka(definitions string, scanned []string) (string, []fed
 }
 
 func (t *trial) writeCase(c testCase, s script, scanned []string) {
+	if commit := t.setup.release(); commit != "" {
+		if err := t.command(t.releases[commit].Bin(t, "flink-go"), "sql", "-e", c.script).Run(); err != nil {
+			t.killInstead("fails on this case even undisturbed")
+		}
+	}
 	var topics []fedTopic
 	if !t.setup.has(undisturbed) {
 		s.definitions, topics = t.moveToKafka(s.definitions, scanned)

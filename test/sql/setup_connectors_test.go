@@ -165,6 +165,9 @@ func fromCapture(t *trial) (string, func(int)) {
 // beside starts another job on the cluster, which lasts as long as the trial.
 func (t *trial) beside(text string) {
 	t.Helper()
+	if t.job == "" && t.setup.has(materialized) && t.setup.release() != "" {
+		t.killInstead("would run the table on a cluster of its own, which lacks this job's topics")
+	}
 	_, err := t.onCluster("SET 'execution.checkpointing.interval' = '200 ms';"+text, "-d")
 	must(t.T, err)
 }

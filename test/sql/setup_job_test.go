@@ -144,13 +144,20 @@ func (t *trial) start(s script) {
 		} else if !t.isNewer(s) {
 			t.Fatal(err)
 		}
-		t.Logf("release %s lacks a part of this script, so the job is killed instead", commit)
 		if t.setup.has(materialized) {
 			t.upgradeCluster()
 		}
-		t.bin, t.setup = t.today, t.setup.with(restoredFrom+commit, killed)
+		t.killInstead("lacks a part of this script")
 	}
 	must(t.T, t.submit(s, ""))
+}
+
+// killInstead replaces a restore from a release that cannot run the job. Later rounds then meet its pairs elsewhere.
+func (t *trial) killInstead(because string) {
+	t.Helper()
+	commit := t.setup.release()
+	t.Logf("release %s %s, so the job is killed instead", commit, because)
+	t.bin, t.setup = t.today, t.setup.with(restoredFrom+commit, killed)
 }
 
 // isNewer reports whether the job's release cannot even plan a script.
