@@ -53,6 +53,7 @@ func (m *meter) entered(s core.ExecutionState) {
 	switch {
 	case s == core.ExecutionRunning:
 		m.begin.Store(m.now())
+		m.counted.Store(m.begin.Load()) // A task that finds input at once may not wait or publish for a long time.
 	case s.Terminal():
 		m.since.Store(0)
 		m.finish.Store(m.now())
