@@ -31,12 +31,13 @@ func (f confluent[M]) NewDecoder(ctx context.Context, target formats.Target) (fo
 			return nil, err
 		}
 	}
+	decodeBody := newDecoder[M]()
 	return func(data []byte, v *M) error {
 		body, err := c.body(ctx, data)
 		if err != nil {
 			return err
 		}
-		return decode(body, v)
+		return decodeBody(body, v)
 	}, nil
 }
 
@@ -106,5 +107,6 @@ func (f confluent[M]) NewEncoder(ctx context.Context, target formats.Target) (fo
 	if err != nil {
 		return nil, err
 	}
-	return func(dst []byte, v *M) ([]byte, error) { return encode(append(dst, header...), v) }, nil
+	encodeBody := newEncoder[M]()
+	return func(dst []byte, v *M) ([]byte, error) { return encodeBody(append(dst, header...), v) }, nil
 }

@@ -3,20 +3,69 @@
 package protobuf
 
 import (
+	"context"
 	"errors"
+	"reflect"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/flink-go/flink-go/formats"
+	"github.com/flink-go/flink-go/internal/format/protostruct"
 )
 
 // Format returns the format of messages that hold one Protobuf message each and no header. Unknown fields are kept.
 // Equal records are encoded as equal bytes, so they can serve as keys.
-func Format[M proto.Message]() formats.Format[M] { return formats.Of(decode[M], encode[M]) }
+func Format[M proto.Message]() formats.Format[M] { return plain[M]{} }
+
+type plain[M proto.Message] struct{}
+
+func (plain[M]) NewDecoder(context.Context, formats.Target) (formats.Decoder[M], error) {
+	return newDecoder[M](), nil
+}
+
+func (plain[M]) NewEncoder(context.Context, formats.Target) (formats.Encoder[M], error) {
+	return newEncoder[M](), nil
+}
 
 // maxDepth is the nesting that the runtime can serialize between tasks.
 const maxDepth = 100
+
+// directCodec returns nil if only the library can convert an M.
+func directCodec[M proto.Message]() *protostruct.Codec {
+	codec := protostruct.For(reflect.TypeFor[M]())
+	if codec == nil || codec.Depth() >= maxDepth {
+		return nil
+	}
+	return codec
+}
+
+func newDecoder[M proto.Message]() formats.Decoder[M] {
+	codec := directCodec[M]()
+	if codec == nil {
+		return decode[M]
+	}
+	return func(data []byte, v *M) error {
+		if message := codec.Decode(data); message != nil {
+			*v = message.(M)
+			return nil
+		}
+		return decode(data, v)
+	}
+}
+
+func newEncoder[M proto.Message]() formats.Encoder[M] {
+	codec := directCodec[M]()
+	if codec == nil {
+		return encode[M]
+	}
+	return func(dst []byte, v *M) ([]byte, error) {
+		if message := codec.Append(dst, *v); message != nil {
+			return message, nil
+		}
+		return encode(dst, v)
+	}
+}
 
 func decode[M proto.Message](data []byte, v *M) error {
 	*v = typeOf[M]().New().Interface().(M)

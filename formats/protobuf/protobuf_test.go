@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/typepb"
 
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/schemaregistry"
@@ -64,6 +65,63 @@ func TestRoundTrip(t *testing.T) {
 			t.Error("a nil message was encoded")
 		}
 	}
+}
+
+// flatSample is a message that needs no library.
+var flatSample = &typepb.Field{
+	Kind: typepb.Field_TYPE_STRING, Cardinality: typepb.Field_CARDINALITY_OPTIONAL, Number: 1234567, Name: "user_agent",
+	TypeUrl: "https://shop.example/types/Click", OneofIndex: 3, Packed: true, JsonName: "userAgent", DefaultValue: "none",
+}
+
+func TestLibraryHasTheLastWord(t *testing.T) {
+	encode, decode := open(t, Format[*typepb.Field]())
+	message, err := encode(nil, &flatSample)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const emptyGroup = "\xa3\x06\xa4\x06"
+	var got *typepb.Field
+	for _, unknown := range []string{"", emptyGroup} {
+		want := proto.CloneOf(flatSample)
+		want.ProtoReflect().SetUnknown([]byte(unknown))
+		if err := decode(append(message, unknown...), &got); err != nil || !proto.Equal(got, want) {
+			t.Errorf("got %v, %v, want %v", got, err, want)
+		}
+	}
+	if decode([]byte("\x22\x01\xff"), &got) == nil {
+		t.Error("invalid UTF-8 was decoded")
+	}
+	for _, invalid := range []*typepb.Field{nil, {Name: "\xff"}} {
+		if _, err := encode(nil, &invalid); err == nil {
+			t.Errorf("%v was encoded", invalid)
+		}
+	}
+}
+
+func BenchmarkStruct(b *testing.B) {
+	message, _ := encode(nil, &flatSample)
+	measure := func(name string, decode formats.Decoder[*typepb.Field], encode formats.Encoder[*typepb.Field]) {
+		b.Run("decode/"+name, func(b *testing.B) {
+			var got *typepb.Field
+			for b.Loop() {
+				_ = decode(message, &got)
+			}
+			if !proto.Equal(got, flatSample) {
+				b.Errorf("got %v", got)
+			}
+		})
+		b.Run("encode/"+name, func(b *testing.B) {
+			var got []byte
+			for b.Loop() {
+				got, _ = encode(got[:0], &flatSample)
+			}
+			if !bytes.Equal(got, message) {
+				b.Errorf("got %x", got)
+			}
+		})
+	}
+	measure("format", newDecoder[*typepb.Field](), newEncoder[*typepb.Field]())
+	measure("library", decode[*typepb.Field], encode[*typepb.Field])
 }
 
 func TestHeaderAndImports(t *testing.T) {

@@ -8,6 +8,7 @@
 //	jsonscan       the tokens of JSON
 //	keystore       the certificates and keys of Java clients: JKS, PKCS #12 and PEM
 //	parquetfile    the footers and pages of Parquet files
+//	protostruct    generated Protobuf messages, without reflection
 //	snappy         a decoder of Snappy blocks for columns
 //	sqlstate       what the state of a SQL operator holds, and which edits keep it
 //	swar           digits and delimiters, eight bytes at a time
