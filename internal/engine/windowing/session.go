@@ -5,6 +5,7 @@ import (
 	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/engine/operators"
 	backend "github.com/flink-go/flink-go/internal/engine/state"
+	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
 // sessionOperator keeps the sessions of each key, nearly always one. A record costs one look-up: it extends its
@@ -19,6 +20,7 @@ type sessionOperator struct {
 	timer    func(at int64) // made once: a method value is an allocation
 	passed   int64          // sessions up to this time have fired
 	acc      any            // scratch
+	batch    backend.KeyBatch
 }
 
 func newSessionOperator(s subtask) operators.Operator {
@@ -56,13 +58,20 @@ func (n *sessionOperator) AfterRestore() error {
 
 // Close implements operator.Lifecycle.
 func (n *sessionOperator) Close() error {
-	n.rows, n.sessions, n.timers = nil, sessionList{}, nil
+	n.rows, n.sessions, n.timers, n.batch = nil, sessionList{}, nil, backend.KeyBatch{}
 	return n.close()
+}
+
+// Preview implements records.Previewer.
+func (n *sessionOperator) Preview(batch operators.Batch) {
+	n.Begin(n.Timestamp) // The key selector is user code.
+	n.batch.LookupRows(n.rows, batch, n.inputs[0].selectKey)
 }
 
 // Record adds a record to its session.
 func (n *sessionOperator) Record(v any, ts int64) {
 	n.Begin(ts)
+	batched := !n.batch.Empty() && n.batch.Enter(v, rawmem.Address(n.key)) // It must also see a record that fails.
 	switch {
 	case n.byClock:
 		ts = n.now()
@@ -73,9 +82,11 @@ func (n *sessionOperator) Record(v any, ts int64) {
 	if err != nil {
 		n.Fail(err)
 	}
-	n.inputs[0].selectKey(n.key, v)
+	if !batched {
+		n.inputs[0].selectKey(n.key, v)
+		n.rows.SetKey(n.key, n.HashOwn(n.key))
+	}
 	n.About(n.key)
-	n.rows.SetKey(n.key, n.HashOwn(n.key))
 	switch last, isNew := n.sessions.load(); {
 	case isNew && n.gone(end):
 		n.sessions.clear()
