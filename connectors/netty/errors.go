@@ -38,6 +38,6 @@ func errNotRetained(records string, subtask int, topic string) error {
 		"restart this job without state", records, subtask, topic, keyMissing)
 }
 
-// notice logs a warning that embedded programs show too. As a variable it keeps contextcheck from asking every caller
-// for a context that logging does not need.
-var notice = drops.Notice
+// These log warnings that embedded programs show too. As variables they keep contextcheck from asking every caller for
+// a context that logging does not need.
+var notice, noticeWait = drops.Notice, drops.Waiting

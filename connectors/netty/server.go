@@ -450,7 +450,7 @@ func (s *NettyServer) keepHouse(beats int, trimmed *time.Time) (rests bool) {
 		}
 	}
 	if s.waitFor > 0 && time.Duration(beats)*heartbeatInterval%warnEvery == warnAfter {
-		notice(s.cfg.log, "waiting for subscribers before publishing", "topic", s.cfg.topic, "awaited", s.waitFor,
+		noticeWait(s.cfg.log, "waiting for subscribers before publishing", "topic", s.cfg.topic, "awaited", s.waitFor,
 			"subscribed", len(s.subscribers), "registry", s.cfg.registry)
 	}
 	s.beatPressure()

@@ -59,7 +59,8 @@ func (in *inbox) warnWhileWaiting(ctx context.Context, registry RegisterServerHa
 		if delayed {
 			waited = 0
 		} else if waited%warnEvery == warnAfter {
-			notice(in.log, "waiting for a publisher of the topic", "topic", in.hello.Topic, "registry", registryName(registry))
+			noticeWait(in.log, "waiting for a publisher of the topic", "topic", in.hello.Topic,
+				"registry", registryName(registry))
 		}
 		if waited += heartbeatInterval; retry.Sleep(ctx, heartbeatInterval) != nil {
 			return

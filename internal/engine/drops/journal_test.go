@@ -29,6 +29,7 @@ func TestLoggedWarningsAreCountedAcrossARestore(t *testing.T) {
 	before, log := newJournal()
 	log.Info("chatter")
 	Detail(log, "record rejected")
+	Waiting(log, "waiting for subscribers")
 	task, r := newReporter("read")
 	r.op.Log = log
 	r.Late(2, 5, 10)

@@ -88,7 +88,7 @@ func (r *Reporter) warn(reason Reason, t *tally, details ...any) {
 	}
 }
 
-// countedKey marks the warning of a Reporter, which has an accumulator of its own.
+// countedKey marks a warning that is reported in another way, such as by the accumulator of a Reporter.
 type countedKey struct{}
 
 // tally is the accumulator of one operator and reason. It holds the rate limit, which all Reporters of the operator
@@ -139,6 +139,12 @@ type noticeKey struct{}
 // Notice logs a warning about a job's data that the user must see even where logging is off, as in embedded mode.
 func Notice(log *slog.Logger, message string, args ...any) {
 	log.WarnContext(context.WithValue(context.Background(), noticeKey{}, true), message, args...)
+}
+
+// Waiting is Notice for a wait that the job's health reports while it lasts. The job keeps no warning of it.
+func Waiting(log *slog.Logger, message string, args ...any) {
+	noticed := context.WithValue(context.Background(), noticeKey{}, true)
+	log.WarnContext(context.WithValue(noticed, countedKey{}, true), message, args...)
 }
 
 type detailKey struct{}
