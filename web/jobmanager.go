@@ -41,7 +41,10 @@ func (s *Server) config(context.Context, *query) (any, error) {
 		RefreshInterval: conf.WebRefreshInterval.Get(s.cfg.Conf).Milliseconds(),
 		TimezoneName:    zone, TimezoneOffset: int64(offset) * 1000,
 		FlinkVersion: APIVersion, FlinkRevision: s.version() + " @ " + runtime.Version(),
-		Features: rest.Features{WebSubmit: conf.WebSubmitEnable.Get(s.cfg.Conf), WebCancel: conf.WebCancelEnable.Get(s.cfg.Conf)},
+		Features: rest.Features{
+			WebSubmit: conf.WebSubmitEnable.Get(s.cfg.Conf), WebCancel: conf.WebCancelEnable.Get(s.cfg.Conf),
+			Application: s.cfg.Application != nil,
+		},
 	}, nil
 }
 

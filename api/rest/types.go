@@ -41,6 +41,8 @@ type Features struct {
 	WebCancel  bool `json:"web-cancel"`
 	WebRescale bool `json:"web-rescale"`
 	WebHistory bool `json:"web-history"`
+	// Application says that this is an application cluster, which answers GET /application.
+	Application bool `json:"application,omitempty"`
 }
 
 // ConfigEntry is one line of GET /jobmanager/config, a bare array. Secrets are masked.

@@ -50,8 +50,10 @@ async function visit(name, hash, use, { expected = [], base = cluster.url, answe
     await page.goto(`${base}/#/${hash}`, { timeout: patience });
     await page.getByRole("heading", { level: 1 }).waitFor();
     await use(page);
+    await page.setViewportSize({ width: 1280, height: 900 });
     const cut = await page.locator(".drawer .scroll").evaluateAll((all) => all.filter((e) => e.scrollWidth > e.clientWidth).length);
-    assert.equal(cut, 0, `${name}: a drawer cuts off a table at 1440 px`);
+    assert.equal(cut, 0, `${name}: a drawer cuts off a table at 1280 px`);
+    await page.setViewportSize({ width: 1440, height: 900 });
     const text = await page.locator("main").evaluate((main) => main.innerText);
     const prose = (await page.locator("main pre").allInnerTexts()).reduce((rest, printed) => rest.replace(printed, ""), text);
     assert.doesNotMatch(prose, /9223372036854|\bNaN\b|\bundefined\b|(?<![\d.])1 (record|row|slot|subtask|restart|exception|TaskManager)s\b(?!\/)/, name);
@@ -283,13 +285,17 @@ test("vertex: subtasks as REST counts them", async () => {
     const [before] = await cluster.get(`/jobs/${running}/vertices/${v.id}/watermarks`);
     await until("watermarks go on", async () => Number(await marks.getByRole("row").nth(1).getByRole("cell").last().innerText()) >= Number(before.value));
     await pane(page, "Metrics");
+    await page.locator(".charts .key").filter({ hasText: /max [\d.]+/ }).nth(2).waitFor();
+    await screenshot(page, "vertex-metrics");
     await page.getByLabel("Filter metrics").fill("recordsinper");
     await until("only matching metrics are offered", async () => {
       const [, ...offered] = await page.getByLabel("Add a chart").locator("option").allTextContents();
       return offered.length > 0 && offered.every((name) => name.includes("RecordsInPer"));
     });
+    for (const name of ["numRecordsInPerSecond", "numRecordsOutPerSecond", "busyTimeMsPerSecond"]) {
+      await page.getByRole("button", { name: "Remove the chart of " + name }).click();
+    }
     await page.getByLabel("Add a chart").selectOption("numRecordsInPerSecond");
-    await page.getByRole("button", { name: "Remove the chart of numRecordsInPerSecond" }).waitFor();
     await page.locator(".charts .key").filter({ hasText: /max [\d.]+/ }).waitFor();
     await page.getByRole("combobox", { name: /^Subtask/ }).selectOption("1");
     await page.locator(".charts .key").filter({ hasText: /subtask 1: [\d.]+/ }).waitFor();
@@ -318,10 +324,11 @@ test("source: accumulators of the vertex, and no watermarks of an input that it 
   });
 });
 
-test("flame graph: taken when asked for, read with the keyboard", async () => {
+test("flame graph: taken at once, read with the keyboard", async () => {
   const job = await cluster.get("/jobs/" + running);
   const v = job.vertices.find((x) => x.name.startsWith("Source"));
-  await visit("flames", path(running, "vertices", v.id, "flamegraph"), async (page) => {
+  await visit("flames", path(running, "vertices", v.id), async (page) => {
+    await Promise.all([page.waitForResponse(/flamegraph\?type=full$/), pane(page, "Flame graph")]);
     const all = page.getByRole("treeitem");
     const take = page.getByRole("button", { name: "Take a profile" });
     // In a second of a busy machine a task may not run, or not answer.
@@ -494,7 +501,31 @@ test("accumulators: values as REST tells them", async () => {
     await screenshot(page, "configuration");
     await page.goto(`${cluster.url}/#/${path(running, "accumulators")}`);
     await row(page, "seen <img").waitFor();
+    await page.locator("figcaption").filter({ hasText: /seen <img.*value \d/ }).waitFor();
   });
+});
+
+test("overview: an application says why its job does not match its configuration", async () => {
+  const message = "The upgrade was refused: <img src=x onerror=window.hacked=1> has lost its state.";
+  const answers = {
+    config: () => ({ features: { application: true } }),
+    application: () => ({ state: "failed", message, revision: "0123456789abcdef", jid: running }),
+  };
+  await visit("application", "", async (page) => {
+    const card = page.getByRole("region", { name: "Application" });
+    await shows(page, card, message);
+    await shows(page, card.locator(".state"), "failed");
+    assert.equal(await card.getByRole("link", { name: "Versions" }).getAttribute("href"), "#/" + path(running, "versions"));
+  }, { answers });
+});
+
+test("vertex: backpressure leads to the busy vertex", async () => {
+  const [source, next] = (await cluster.get("/jobs/" + running)).vertices;
+  const { vertices } = await cluster.get(`/jobs/${running}/watermarks`);
+  const loaded = (m) => ({ ...m, busy: m.id === next.id ? 0.97 : 0.02, backpressured: m.id === source.id ? 0.9 : 0 });
+  await visit("backpressure", path(running, "vertices", source.id, "backpressure"), async (page) => {
+    await shows(page, drawer(page).locator("p"), `it waits for is ${next.name}, at 97 %.`);
+  }, { answers: { [path(running, "watermarks")]: () => ({ vertices: vertices.map(loaded) }) } });
 });
 
 test("TaskManagers: a drain begins on the map, says why a job stays, and is undone", async () => {
@@ -812,6 +843,7 @@ test("submit: upload, plan, run, savepoint, stop", async () => {
     await page.getByLabel("Configuration").fill("execution.checkpointing.interval: 2 s\n\n");
     await page.getByRole("button", { name: "Show plan" }).click();
     await page.getByRole("group", { name: "Plan" }).locator(".node").filter({ hasText: "counts <img" }).waitFor();
+    await page.getByText(/the job takes at least 2 slots, and the cluster has \d free/).waitFor();
     await screenshot(page, "submit-plan", { fullPage: true });
     const before = (await cluster.get("/jobs")).jobs.length;
     await page.getByRole("button", { name: "Submit", exact: true }).dblclick();
@@ -976,6 +1008,12 @@ test("rescaling: charts, arguments, a new parallelism and the autoscaler", async
     await page.getByText("parallelism 2, max parallelism").waitFor();
     await page.getByRole("link", { name: "Latest change" }).click();
     await shows(page, row(page, "shrink"), "2 → 1");
+    const { changes, rescales } = await cluster.get(`/jobs/${id}/changes`);
+    await shows(page, page.locator(".tile").filter({ hasText: "Rescales in all" }), String(rescales));
+    await shows(page, page.locator(".tile").filter({ hasText: "Succeeded" }), `${changes.length} of ${changes.length}`);
+    await row(page, "Median").waitFor();
+    await screenshot(page, "rescales", { fullPage: true });
+    await page.getByRole("link", { name: "Timeline", exact: true }).click();
     // The source has one subtask now, and its timeline still shows both.
     await page.getByRole("img", { name: /^Timeline of Source/ }).getByText("Subtask 1", { exact: true }).waitFor();
   });

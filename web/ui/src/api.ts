@@ -497,5 +497,5 @@ export type Usage = Record<"timestamp" | "cpu-cores" | "resident-memory" | "work
 
 // What the cluster lets one do by REST.
 export interface Features {
-  features: { "web-submit": boolean; "web-cancel": boolean };
+  features: { "web-submit": boolean; "web-cancel": boolean; application?: boolean };
 }

@@ -1,6 +1,8 @@
 // The rescales, moves and upgrades of a job.
-import type { Change } from "./api";
+import { usePoll, type Autoscaling, type Change } from "./api";
 import { bytes, duration, time } from "./format";
+import { Aggregates, Problem, Tile } from "./parts";
+import { Autoscaler } from "./summary";
 
 const what = (c: Change) => c.kind + (c.version ? ` to version ${c.version}` : "");
 const slots = (c: Change) => (c["from-slots"] === c["to-slots"] ? String(c["to-slots"]) : `${c["from-slots"]} → ${c["to-slots"]}`);
@@ -15,13 +17,39 @@ export const describe = (c: Change) =>
 // LatestChange leads from a job's overview to its history.
 export const LatestChange = ({ job, of }: { job: string; of: Change }) => (
   <p class="soft wrap">
-    <a href={`#/jobs/${job}/timeline`}>Latest change</a>: {describe(of)}.
+    <a href={`#/jobs/${job}/rescales`}>Latest change</a>: {describe(of)}.
   </p>
 );
 
-export const Changes = ({ all }: { all: Change[] }) => (
+const took = (c: Change) => (c["end-time"] ? c["end-time"] - c["start-time"] : -1);
+
+// Rescales sums up the changes of a job, and lists the latest.
+export function Rescales({ id, autoscaler }: { id: string; autoscaler?: Autoscaling }) {
+  const seen = usePoll<{ changes: Change[]; rescales: number }>(`/jobs/${id}/changes`, 3000);
+  const all = seen.value?.changes ?? [];
+  const having = (outcome: string) => all.filter((c) => c.outcome === outcome).length;
+  return (
+    <>
+      <Problem of={seen.error} />
+      {seen.value && all.length === 0 && <p class="empty">The job has not been rescaled, moved or upgraded.</p>}
+      {all.length > 0 && (
+        <div class="tiles">
+          <Tile name="Rescales in all">{seen.value!.rescales}</Tile>
+          <Tile name="Succeeded">{having("succeeded")} <span class="soft">of {all.length}</span></Tile>
+          <Tile name="Failed">{having("failed")}</Tile>
+          <Tile name="In progress">{having("in-progress")}</Tile>
+          <Tile name="Longest output gap">{duration(Math.max(...all.map((c) => c["output-gap"] ?? -1)))}</Tile>
+        </div>
+      )}
+      {autoscaler && <Autoscaler of={autoscaler} />}
+      {all.length > 0 && <Changes all={all} />}
+    </>
+  );
+}
+
+const Changes = ({ all }: { all: Change[] }) => (
   <section class="card">
-    <h2>Changes</h2>
+    <h2>Latest changes</h2>
     <div class="scroll" tabIndex={0}>
       <table>
         <thead>
@@ -48,7 +76,7 @@ export const Changes = ({ all }: { all: Change[] }) => (
                 <span class={"state " + states[c.outcome]}>{c.step ?? c.outcome}{c.repeats ? `, ${c.repeats + 1} times` : ""}</span>
                 {c.failure && <div class="soft">{c.failure}</div>}
               </td>
-              <td class="n">{duration(c["end-time"] ? c["end-time"] - c["start-time"] : -1)}</td>
+              <td class="n">{duration(took(c))}</td>
               <td class="n">{duration(c["output-gap"] ?? -1)}</td>
               <td class={c["not-preloaded"] ? "words" : ""}>
                 {c["preloaded-bytes"] > 0 ? bytes(c["preloaded-bytes"]) : !c["not-preloaded"] && "–"}
@@ -57,6 +85,11 @@ export const Changes = ({ all }: { all: Change[] }) => (
             </tr>
           ))}
         </tbody>
+        {all.length > 1 && (
+          <Aggregates span={7} cells={(pick) => [
+            pick(all.map(took), duration), pick(all.map((c) => c["output-gap"] ?? -1), duration), "",
+          ]} />
+        )}
       </table>
     </div>
   </section>

@@ -23,9 +23,9 @@ const kinds = [
   ["off_cpu", "Off-CPU"],
 ] as const;
 
-// useProfile takes a profile when its button is pressed, and from then on whenever the path changes.
-function useProfile(path: string) {
-  const [turn, again] = useState(0);
+// useProfile takes a profile at once or when its button is pressed, and from then on whenever the path changes.
+function useProfile(path: string, atOnce = false) {
+  const [turn, again] = useState(atOnce ? 1 : 0);
   const [taken, set] = useState<Profile & { path: string }>();
   const [error, fail] = useState<Error>();
   const [busy, wait] = useState(false);
@@ -76,11 +76,12 @@ export function Profiler({ at, workers }: { at: string; workers?: boolean }) {
   );
 }
 
-// Flames shows where the tasks of a vertex spend their time, or one of them, when somebody asks.
+// Flames shows where the tasks of a vertex spend their time, or one of them.
 export function Flames({ at, subtasks }: { at: string; subtasks: number }) {
   const [subtask, pick] = useState("");
   const [kind, choose] = useState<string>("full");
-  const { graph, error, button } = useProfile(`${at}/flamegraph?type=${kind}${subtask && "&subtaskindex=" + subtask}`);
+  const path = `${at}/flamegraph?type=${kind}${subtask && "&subtaskindex=" + subtask}`;
+  const { graph, error, button } = useProfile(path, true);
   return (
     <section>
       <div class="row">

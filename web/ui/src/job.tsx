@@ -1,8 +1,9 @@
 // One job: its graph, its vertices, and everything else that is known of it, one tab each.
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { JobAccumulators } from "./accumulators";
 import { Actions, Outcome, type Said } from "./actions";
 import { serverNow, usePoll, type Checkpoints, type Explanation, type Failure, type Job, type Mark } from "./api";
-import { LatestChange } from "./changes";
+import { LatestChange, Rescales } from "./changes";
 import { CheckpointsView } from "./checkpoints";
 import { Exceptions, firstLine } from "./exceptions";
 import { bytes, count, duration, time, watermark } from "./format";
@@ -18,12 +19,13 @@ import { Autoscaler, History, TopicLinks } from "./summary";
 import { Timeline } from "./timeline";
 import { RefillNotice, VersionsView } from "./versions";
 import { EdgeDrawer, VertexDrawer } from "./vertex";
-import { isOwn, Warnings } from "./warnings";
+import { Warnings } from "./warnings";
 
 const tabs = [
   ["", "Overview"],
   ["script", "Script"],
   ["timeline", "Timeline"],
+  ["rescales", "Rescales"],
   ["exceptions", "Exceptions"],
   ["logs", "Logs"],
   ["checkpoints", "Checkpoints"],
@@ -82,7 +84,7 @@ export function JobPage({ id, tab, item, pane }: { id: string; tab: string; item
       {onGraph && (
         <>
           <Graph job={j} marks={marks} causes={causes} selected={item} />
-          {item && tab === "vertices" && <VertexDrawer key={item} job={j} vertex={item} pane={pane} mark={marks.get(item)} />}
+          {item && tab === "vertices" && <VertexDrawer key={item} job={j} vertex={item} pane={pane} marks={marks} />}
           {item && tab === "edges" && <EdgeDrawer key={item} job={j} edge={item} />}
           {why?.mirror && <Mirror all={why.mirror.tables} />}
           {running && !item && <History at={"/jobs/" + id} />}
@@ -95,10 +97,11 @@ export function JobPage({ id, tab, item, pane }: { id: string; tab: string; item
       )}
       {tab === "script" && script && <ScriptView id={id} script={script} running={running} />}
       {tab === "timeline" && <Timeline job={j} />}
+      {tab === "rescales" && <Rescales id={id} autoscaler={why?.autoscaler} />}
       {tab === "exceptions" && <Exceptions id={id} />}
       {tab === "logs" && <JobLogs id={id} />}
       {tab === "checkpoints" && <CheckpointsView job={j} chosen={item} pane={pane} />}
-      {tab === "accumulators" && <Accumulators id={id} />}
+      {tab === "accumulators" && <JobAccumulators id={id} running={running} />}
       {tab === "configuration" && <Configuration id={id} running={running} />}
       {tab === "versions" && <VersionsView id={id} running={running} />}
     </>
@@ -206,34 +209,6 @@ function Vertices({ job, marks }: { job: Job; marks: Map<string, Mark> }) {
           </tbody>
         </table>
       </div>
-    </>
-  );
-}
-
-function Accumulators({ id }: { id: string }) {
-  const seen = usePoll<{ "user-task-accumulators": { name: string; type: string; value: string }[] }>(`/jobs/${id}/accumulators`, 3000);
-  const all = seen.value?.["user-task-accumulators"].filter(isOwn) ?? [];
-  return (
-    <>
-      <Problem of={seen.error} />
-      {seen.value && all.length === 0 ? (
-        <p class="empty">The program has no accumulators.</p>
-      ) : (
-        <table class="settings">
-          <thead>
-            <tr><th>Name</th><th>Type</th><th>Value</th></tr>
-          </thead>
-          <tbody>
-            {all.map((a) => (
-              <tr key={a.name}>
-                <td class="wrap">{a.name}</td>
-                <td>{a.type}</td>
-                <td class="wrap"><code>{a.value}</code></td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      )}
     </>
   );
 }

@@ -1,6 +1,7 @@
 // Overview and lists of jobs.
 import { useState } from "preact/hooks";
 import { serverNow, usePoll, type JobHealth, type JobLine, type Member, type Overview } from "./api";
+import { Application } from "./application";
 import { count, counted, duration, time } from "./format";
 import { Health, ID, Problem, State, Tasks, Tile, useFirst, useSort } from "./parts";
 
@@ -110,6 +111,7 @@ export function OverviewPage() {
           <Tile name="Failed" wide>{o["jobs-failed"]}</Tile>
         </div>
       )}
+      <Application jobs={jobs.value?.jobs ?? []} />
       {o && o.taskmanagers === 0 && <div class="notice">No TaskManager is registered: jobs wait until there are slots.</div>}
       <div class="row kinds">
         <h2>Running jobs</h2>

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { usePoll, type Aggregate, type Backpressure, type Job, type Mark, type Metric } from "./api";
 import { bytes, count, duration, known, percent, time, watermark } from "./format";
 import { Aggregates, Chart, LoadBar, Problem, SubtaskChoice, Tile, useHistory, useSort } from "./parts";
-import { isOwn } from "./warnings";
+import { History } from "./summary";
 
 const first = ["numRecordsInPerSecond", "numRecordsOutPerSecond", "busyTimeMsPerSecond"];
 
@@ -18,34 +18,36 @@ function formatOf(name: string): (n: number) => string {
   return /Usage$/.test(name) ? percent : count;
 }
 
-// MetricCharts draws metrics that the reader chooses, each as least, mean and largest over the subtasks, or of one.
+// MetricCharts draws the usual metrics and those that the reader adds, as least, mean and largest, or of one subtask.
 export function MetricCharts({ at, subtasks }: { at: string; subtasks: number }) {
   const [subtask, pick] = useState("");
   const seen = usePoll<Aggregate[]>(at, 10000); // operators come when they start
   const names = (seen.value ?? []).map((m) => m.id).sort();
-  const [chosen, choose] = useState<string[]>([]);
+  const [chosen, choose] = useState(first);
   const shown = chosen.filter((name) => names.includes(name));
   const [sought, seek] = useState("");
   const rest = names.filter((name) => !shown.includes(name) && name.toLowerCase().includes(sought.trim().toLowerCase()));
   return (
     <section>
       <Problem of={seen.error} />
-      <label>
-        Filter metrics
-        <input type="search" value={sought} onInput={(e) => seek(e.currentTarget.value)} />
-      </label>
-      <label>
-        Add a chart
-        <select value="" onChange={(e) => choose([...chosen, e.currentTarget.value])}>
-          <option value="">{sought && rest.length === 0 ? "no metric matches" : "choose a metric …"}</option>
-          {[...first.filter((name) => rest.includes(name)), ...rest.filter((name) => !first.includes(name))].map((name) => (
-            <option key={name} value={name}>
-              {name}
-            </option>
-          ))}
-        </select>
-      </label>
-      <SubtaskChoice among={subtasks} value={subtask} pick={pick} />
+      <div class="row tools">
+        <label>
+          Filter metrics
+          <input type="search" value={sought} onInput={(e) => seek(e.currentTarget.value)} />
+        </label>
+        <label>
+          Add a chart
+          <select value="" onChange={(e) => choose([...chosen, e.currentTarget.value])}>
+            <option value="">{sought && rest.length === 0 ? "no metric matches" : "choose a metric …"}</option>
+            {rest.map((name) => (
+              <option key={name} value={name}>
+                {name}
+              </option>
+            ))}
+          </select>
+        </label>
+        <SubtaskChoice among={subtasks} value={subtask} pick={pick} />
+      </div>
       <div class="charts">
         {shown.map((name) => (
           <MetricChart key={name + " " + subtask} subtask={subtask} at={at} name={name} onClose={() => choose(chosen.filter((c) => c !== name))} />
@@ -71,14 +73,33 @@ function MetricChart({ at, name, subtask, onClose }: { at: string; name: string;
   );
 }
 
+// busiestDownstream returns the busiest of the vertices from which backpressure can reach a vertex.
+function busiestDownstream(job: Job, marks: Map<string, Mark>, from: string): Mark | undefined {
+  const held = (id: string) => (marks.get(id)?.backpressured ?? 0) > 0.1;
+  const reached = new Set([from]);
+  for (const id of reached) {
+    job.plan.nodes.filter((n) => held(id) && n.inputs?.some((i) => i.id === id)).forEach((n) => reached.add(n.id));
+  }
+  return [...reached].slice(1).flatMap((id) => marks.get(id) ?? []).sort((a, b) => b.busy - a.busy)[0];
+}
+
 // Pressure is the share of time in which each subtask works, waits for input, or waits for those behind it.
-export function Pressure({ at }: { at: string }) {
+export function Pressure({ job, marks, vertex }: { job: Job; marks: Map<string, Mark>; vertex: string }) {
+  const at = `/jobs/${job.jid}/vertices/${vertex}`;
+  const cause = busiestDownstream(job, marks, vertex);
   const seen = usePoll<Backpressure>(at + "/backpressure");
   const subtasks = seen.value?.subtasks ?? [];
   const { sorted, head } = useSort(subtasks, { Subtask: (s) => s.subtask, Backpressured: (s) => s.ratio, Busy: (s) => s.busyRatio, Idle: (s) => s.idleRatio });
   return (
     <section>
       <p>{seen.value?.backpressureLevel ? `Backpressure status: ${seen.value.backpressureLevel}` : seen.value && "No subtask is running."}</p>
+      {cause && (
+        <p class="wrap">
+          The busiest vertex that it waits for is{" "}
+          <a href={`#/jobs/${job.jid}/vertices/${cause.id}`}>{job.vertices.find((v) => v.id === cause.id)?.name}</a>,
+          at {percent(cause.busy)}.
+        </p>
+      )}
       <Problem of={seen.error} />
       {subtasks.length > 0 && (
         <div class="scroll" tabIndex={0}>
@@ -102,6 +123,7 @@ export function Pressure({ at }: { at: string }) {
           </table>
         </div>
       )}
+      {subtasks.length > 0 && <History at={at} />}
     </section>
   );
 }
@@ -138,29 +160,6 @@ export function Watermarks({ job, mark, at }: { job: Job; mark?: Mark; at: strin
           </tbody>
         </table>
       </div>
-    </section>
-  );
-}
-
-// VertexAccumulators are those of one vertex, summed up over its subtasks, or those of one subtask.
-export function VertexAccumulators({ at, subtasks }: { at: string; subtasks: number }) {
-  type Told = { "user-accumulators": { name: string; type: string; value: string }[] };
-  const [subtask, pick] = useState("");
-  const seen = usePoll<Told & { subtasks?: Told[] }>(`${at}${subtask && "/subtasks"}/accumulators`, 3000);
-  const all = (subtask ? seen.value?.subtasks?.[Number(subtask)] : seen.value)?.["user-accumulators"].filter(isOwn) ?? [];
-  return seen.value && !subtask && all.length === 0 ? <p class="soft">The vertex has no accumulators.</p> : (
-    <section>
-      <SubtaskChoice among={subtasks} value={subtask} pick={pick} />
-      <table class="settings">
-        <thead>
-          <tr><th>Name</th><th>Type</th><th>Value</th></tr>
-        </thead>
-        <tbody>
-          {all.map((a) => (
-            <tr key={a.name}><td class="wrap">{a.name}</td><td>{a.type}</td><td class="wrap"><code>{a.value}</code></td></tr>
-          ))}
-        </tbody>
-      </table>
     </section>
   );
 }

@@ -1,8 +1,8 @@
 // Upload of programs, their plans, and running them.
 import { useRef, useState } from "preact/hooks";
-import { send, usePoll, type PlanNode } from "./api";
+import { send, usePoll, type Overview, type PlanNode } from "./api";
 import { Ask } from "./dialog";
-import { time } from "./format";
+import { counted, time } from "./format";
 import { Plan } from "./graph";
 import { Problem } from "./parts";
 
@@ -61,7 +61,11 @@ export function SubmitPage() {
           {chosen === p.id && <Run id={p.id} />}
         </section>
       ))}
-      {seen.value?.files.length === 0 && <p class="empty">Nothing is uploaded.</p>}
+      {seen.value?.files.length === 0 && (
+        <p class="empty">
+          Nothing is uploaded. Build a job with <code>CGO_ENABLED=0 go build</code>, or use <a href="#/sql">SQL</a>.
+        </p>
+      )}
     </>
   );
 }
@@ -120,7 +124,18 @@ function Run({ id }: { id: string }) {
         <button class="main" onClick={run} disabled={busy}>Submit</button>
       </div>
       <Problem of={error} />
+      {plan && <Room needed={Math.max(...plan.map((n) => n.parallelism))} />}
       {plan && <Plan nodes={plan} />}
     </>
+  );
+}
+
+// Room compares a plan with the free slots. Slot sharing groups, which a plan does not show, can make it need more.
+function Room({ needed }: { needed: number }) {
+  const free = usePoll<Overview>("/overview", 3000).value?.["slots-available"];
+  return free === undefined || !(needed > 0) ? null : (
+    <p class={free < needed ? "notice" : "soft"} role="status">
+      At this parallelism the job takes at least {counted(needed, "slot")}, and the cluster has {free} free.
+    </p>
   );
 }

@@ -1,7 +1,7 @@
 // When each subtask of a job was in which state, and when the job was changed.
 import { useRef } from "preact/hooks";
 import { usePoll, type Change, type Job } from "./api";
-import { Changes, describe } from "./changes";
+import { describe } from "./changes";
 import { duration, time } from "./format";
 import { useSeen } from "./parts";
 
@@ -17,20 +17,17 @@ export function Timeline({ job }: { job: Job }) {
   const end = job["end-time"] > 0 ? job["end-time"] : job.now;
   const changes = usePoll<{ changes: Change[] }>(`/jobs/${job.jid}/changes`, 3000).value?.changes ?? [];
   return (
-    <>
-      {changes.length > 0 && <Changes all={changes} />}
-      <div class="card">
-        <p class="legend">
-          <span><i class="fill-idle" />Scheduled, deploying or initializing</span>
-          <span><i style={{ background: "var(--good)" }} />Running</span>
-          <span><i style={{ background: "var(--bad)" }} />Failure</span>
-          {changes.length > 0 && <span><i style={{ background: "var(--warn)" }} />Change, with its number</span>}
-        </p>
-        {job.vertices.map((v) => (
-          <VertexTimes key={v.id} job={job} vertex={v.id} name={v.name} begin={begin} end={end} changes={changes} />
-        ))}
-      </div>
-    </>
+    <div class="card">
+      <p class="legend">
+        <span><i class="fill-idle" />Scheduled, deploying or initializing</span>
+        <span><i style={{ background: "var(--good)" }} />Running</span>
+        <span><i style={{ background: "var(--bad)" }} />Failure</span>
+        {changes.length > 0 && <span><i style={{ background: "var(--warn)" }} />Change, with its number</span>}
+      </p>
+      {job.vertices.map((v) => (
+        <VertexTimes key={v.id} job={job} vertex={v.id} name={v.name} begin={begin} end={end} changes={changes} />
+      ))}
+    </div>
   );
 }
 

@@ -1,11 +1,12 @@
 // The drawers of a vertex and of an edge.
 import { useState } from "preact/hooks";
+import { VertexAccumulators } from "./accumulators";
 import { usePoll, type Counts, type IO, type Job, type Mark, type Subtask } from "./api";
 import { bytes, count, duration, percent, plain, time } from "./format";
 import { Flames, Records } from "./inspect";
 import { ended } from "./jobs";
-import { MetricCharts, Pressure, VertexAccumulators, Watermarks } from "./metrics";
-import { Aggregates, Drawer, LoadBar, LoadLegend, Problem, State, Tasks, useLoads, useSort } from "./parts";
+import { MetricCharts, Pressure, Watermarks } from "./metrics";
+import { Aggregates, Drawer, LoadBar, LoadLegend, Problem, State, Tasks, useLoads, useSort, type Load } from "./parts";
 import { VertexScaling } from "./scaling";
 import { History } from "./summary";
 
@@ -20,7 +21,8 @@ const tabs = [
   ["accumulators", "Accumulators"],
 ] as const;
 
-export function VertexDrawer({ job, vertex, pane, mark }: { job: Job; vertex: string; pane: string; mark?: Mark }) {
+export function VertexDrawer(p: { job: Job; vertex: string; pane: string; marks: Map<string, Mark> }) {
+  const { job, vertex, pane, marks } = p;
   const at = `/jobs/${job.jid}/vertices/${vertex}`;
   const v = job.vertices.find((x) => x.id === vertex);
   const node = job.plan.nodes.find((n) => n.id === vertex);
@@ -41,17 +43,17 @@ export function VertexDrawer({ job, vertex, pane, mark }: { job: Job; vertex: st
         </>
       )}
       {pane === "subtasks" && <Subtasks at={at} />}
-      {pane === "watermarks" && <Watermarks job={job} mark={mark} at={at} />}
-      {pane === "backpressure" && <Pressure at={at} />}
+      {pane === "watermarks" && <Watermarks job={job} mark={marks.get(vertex)} at={at} />}
+      {pane === "backpressure" && <Pressure job={job} marks={marks} vertex={vertex} />}
       {pane === "records" && <Records job={job} vertex={vertex} />}
       {pane === "flamegraph" && <Flames at={at} subtasks={v.parallelism} />}
       {pane === "metrics" && <MetricCharts at={at + "/subtasks/metrics"} subtasks={v.parallelism} />}
-      {pane === "accumulators" && <VertexAccumulators at={at} subtasks={v.parallelism} />}
+      {pane === "accumulators" && <VertexAccumulators at={at} subtasks={v.parallelism} running={!ended(job.state)} />}
     </Drawer>
   );
 }
 
-// flow is records above their bytes, which keeps the table narrow enough for the drawer.
+// flow is a figure above its detail, which keeps the table narrow enough for the drawer.
 const flow = (records: string, size: string) => <>{records}<div class="soft unbroken">{size}</div></>;
 
 function Subtasks({ at }: { at: string }) {
@@ -81,11 +83,9 @@ function Subtasks({ at }: { at: string }) {
               {head("Subtask", "n")}
               {head("Status")}
               {head("Load")}
-              <th class="n">Attempt</th>
               {head("TaskManager")}
               {head("Received", "n")}
               {head("Sent", "n")}
-              <th>Started</th>
               <th class="n">Duration</th>
             </tr>
           </thead>
@@ -94,39 +94,41 @@ function Subtasks({ at }: { at: string }) {
               <tr key={s.subtask}>
                 <td class="n">{s.subtask}</td>
                 <td>
-                  <State of={s.status} />
+                  <State of={s.status} /><div class="soft unbroken">attempt {s.attempt}</div>
                 </td>
                 <td>
                   <LoadBar of={of(s)} />
                 </td>
-                <td class="n">{s.attempt}</td>
                 <td>{s["taskmanager-id"] && s["taskmanager-id"] !== "(unassigned)" ? <a href={"#/taskmanagers/" + encodeURIComponent(s["taskmanager-id"])}>{s.endpoint}</a> : s.endpoint}</td>
                 <td class="n">{flow(count(s.metrics["read-records"]), bytes(s.metrics["read-bytes"]))}</td>
                 <td class="n">{flow(count(s.metrics["write-records"]), bytes(s.metrics["write-bytes"]))}</td>
-                <td title={time(s["start-time"])}>{time(s["start-time"]).slice(-8)}</td>
-                <td class="n">{duration(s.duration)}</td>
+                <td class="n" title={"Started " + time(s["start-time"])}>
+                  {flow(duration(s.duration), time(s["start-time"]).slice(-8))}
+                </td>
               </tr>
             ))}
           </tbody>
           {all.length > 1 && (
             <Aggregates span={2} cells={(pick) => [
-              pick(all.map((s) => of(s)?.busy), (n) => percent(n) + " busy"), "", "",
+              pick(all.map((s) => of(s)?.busy), (n) => percent(n) + " busy"), "",
               flow(pick(received, count), pick(told("read-bytes"), bytes)), flow(pick(told("write-records"), count), pick(told("write-bytes"), bytes)),
-              "", pick(all.map((s) => s.duration), duration),
+              pick(all.map((s) => s.duration), duration),
             ]} />
           )}
         </table>
       </div>
       <LoadLegend />
-      <Machines at={at} />
+      <Machines at={at} load={(id) => busiest(all.filter((s) => s["taskmanager-id"] === id).map(of))} />
     </>
   );
 }
 
+const busiest = (loads: (Load | undefined)[]) => loads.flatMap((l) => l ?? []).sort((a, b) => b.busy - a.busy)[0];
+
 // Machines shows what the subtasks of a vertex do on each TaskManager together.
-function Machines({ at }: { at: string }) {
+function Machines({ at, load }: { at: string; load: (taskManager: string) => Load | undefined }) {
   const [open, show] = useState(false);
-  const seen = usePoll<{ taskmanagers: { endpoint: string; "taskmanager-id": string; status: string; metrics: IO; "status-counts": Counts }[] }>(open ? at + "/taskmanagers" : null, 3000);
+  const seen = usePoll<{ taskmanagers: { endpoint: string; "taskmanager-id": string; metrics: IO; "status-counts": Counts }[] }>(open ? at + "/taskmanagers" : null, 3000);
   return (
     <details onToggle={(e) => show(e.currentTarget.open)}>
       <summary>By TaskManager</summary>
@@ -134,16 +136,19 @@ function Machines({ at }: { at: string }) {
       <div class="scroll">
         <table>
           <thead>
-            <tr><th>TaskManager</th><th>Status</th><th>Subtasks</th><th class="n">Received</th><th class="n">Sent</th></tr>
+            <tr>
+              <th>TaskManager</th><th>Subtasks</th><th>Highest load</th><th class="n">Received</th>
+              <th class="n">Sent</th>
+            </tr>
           </thead>
           <tbody>
             {(seen.value?.taskmanagers ?? []).map((t) => (
               <tr key={t["taskmanager-id"]}>
                 <td><a href={"#/taskmanagers/" + encodeURIComponent(t["taskmanager-id"])}>{t.endpoint}</a></td>
-                <td><State of={t.status} /></td>
                 <td><Tasks of={t["status-counts"]} /></td>
-                <td class="n">{count(t.metrics["read-records"])} · {bytes(t.metrics["read-bytes"])}</td>
-                <td class="n">{count(t.metrics["write-records"])} · {bytes(t.metrics["write-bytes"])}</td>
+                <td><LoadBar of={load(t["taskmanager-id"])} /></td>
+                <td class="n">{flow(count(t.metrics["read-records"]), bytes(t.metrics["read-bytes"]))}</td>
+                <td class="n">{flow(count(t.metrics["write-records"]), bytes(t.metrics["write-bytes"]))}</td>
               </tr>
             ))}
           </tbody>
