@@ -15,7 +15,8 @@ import (
 )
 
 // Format returns the format of messages that hold one Protobuf message each and no header. Unknown fields are kept.
-// Equal records are encoded as equal bytes, so they can serve as keys.
+// The encoding is deterministic, so records can serve as keys. A nil record cannot be encoded, and a message with more
+// than 100 levels of nesting cannot be decoded.
 func Format[M proto.Message]() formats.Format[M] { return plain[M]{} }
 
 type plain[M proto.Message] struct{}

@@ -22,7 +22,8 @@ type Codec struct {
 }
 
 // For returns the Codec for a type that implements proto.Message. It returns nil unless that is a generated message of
-// proto3 with exported fields and without a map, a oneof or recursion, and the same holds for all that it contains.
+// proto3 with exported fields and without a map, a oneof, recursion or a list of numbers, which the library is best at.
+// The same must hold for all messages that it contains.
 func For(t reflect.Type) *Codec {
 	if _, ok := unknownFieldsOf(t); !ok { // The zero value of such a type may have no descriptor.
 		return nil
@@ -66,7 +67,6 @@ const (
 	nullable              // one slice or pointer to a message, which is left out if it is nil
 	optional              // a pointer to a value
 	repeated              // a slice, with a tag before each element
-	packed                // a slice, with one tag and a length before all elements
 )
 
 type field struct {
@@ -129,8 +129,8 @@ func (c compiler) field(of protoreflect.FieldDescriptor, member reflect.StructFi
 	f = field{number: of.Number(), kind: of.Kind(), offset: member.Offset}
 	holder := reflect.Invalid
 	switch {
-	case of.IsPacked():
-		f.shape, holder, kind.wire = packed, reflect.Slice, protowire.BytesType
+	case of.IsList() && kind.wire != protowire.BytesType:
+		return f, false
 	case of.IsList():
 		f.shape, holder = repeated, reflect.Slice
 	case !of.HasPresence():

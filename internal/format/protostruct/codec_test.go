@@ -6,9 +6,11 @@ import (
 	"math"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"weak"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -21,6 +23,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/typepb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
 var goTypes = map[protoreflect.Kind]any{
@@ -47,13 +51,10 @@ func drawSchema(t *testing.T, r *rand.Rand) protoreflect.MessageDescriptor {
 				}
 				f.Type, f.TypeName = descriptorpb.FieldDescriptorProto_TYPE_MESSAGE.Enum(), new(fmt.Sprint(".M", i+1))
 			}
-			switch r.IntN(5) {
-			case 0:
+			switch shape := r.IntN(3); {
+			case shape == 0 && kinds[protoreflect.Kind(f.GetType())].wire == protowire.BytesType:
 				f.Label = descriptorpb.FieldDescriptorProto_LABEL_REPEATED.Enum()
-			case 1:
-				f.Label = descriptorpb.FieldDescriptorProto_LABEL_REPEATED.Enum()
-				f.Options = &descriptorpb.FieldOptions{Packed: new(false)}
-			case 2:
+			case shape == 1:
 				f.Proto3Optional, f.OneofIndex = new(true), new(int32(len(m.OneofDecl)))
 				m.OneofDecl = append(m.OneofDecl, &descriptorpb.OneofDescriptorProto{Name: new("_" + f.GetName())})
 			}
@@ -92,16 +93,9 @@ func pointerType(m protoreflect.MessageDescriptor) reflect.Type {
 func drawMessage(r *rand.Rand, m protoreflect.MessageDescriptor) (data []byte) {
 	for range r.IntN(2*m.Fields().Len() + 1) {
 		f := m.Fields().Get(r.IntN(m.Fields().Len()))
-		switch {
-		case r.IntN(20) == 0:
+		if r.IntN(20) == 0 {
 			data = protowire.AppendString(protowire.AppendTag(data, 999, protowire.BytesType), "unknown")
-		case f.IsPacked():
-			var all []byte
-			for range r.IntN(40) {
-				all = appendDrawn(r, all, f)
-			}
-			data = protowire.AppendBytes(protowire.AppendTag(data, f.Number(), protowire.BytesType), all)
-		default:
+		} else {
 			data = appendDrawn(r, protowire.AppendTag(data, f.Number(), kinds[f.Kind()].wire), f)
 		}
 	}
@@ -202,6 +196,32 @@ func TestGeneratedTypesAgreeWithTheLibrary(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestARecordKeepsNoLongStringOfAnotherAlive(t *testing.T) {
+	type note struct {
+		Text          *string `protobuf:"bytes,1,opt"`
+		unknownFields []byte
+	}
+	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
+		Name: new("note.proto"), Syntax: new("proto3"), MessageType: []*descriptorpb.DescriptorProto{{
+			Name: new("Note"), OneofDecl: []*descriptorpb.OneofDescriptorProto{{Name: new("_text")}},
+			Field: []*descriptorpb.FieldDescriptorProto{{
+				Name: new("text"), Number: new(int32(1)), Type: descriptorpb.FieldDescriptorProto_TYPE_STRING.Enum(),
+				Proto3Optional: new(true), OneofIndex: new(int32(0)),
+			}},
+		}},
+	}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	codec := newCodec(file.Messages().Get(0), reflect.TypeFor[*note]())
+	decode := func(text string) *note { return codec.Decode(protowire.AppendString([]byte{0x0a}, text)).(*note) }
+	kept, dropped := decode("a"), weak.Make(&rawmem.Bytes(*decode(strings.Repeat("b", 1000)).Text)[0])
+	runtime.GC()
+	if dropped.Value() != nil || *kept.Text != "a" || kept.unknownFields != nil {
+		t.Errorf("the long string is at %p, and the kept record is %+v", dropped.Value(), kept)
 	}
 }
 

@@ -24,7 +24,7 @@ func (c *Codec) Decode(data []byte) any {
 }
 
 func (c *Codec) readMessage(m *message, in []byte, p rawmem.Pointer) bool {
-	next := 0 // Most writers send the fields in their order.
+	last := 0
 	for len(in) > 0 {
 		tag, n := uint64(in[0]), 1
 		if tag >= 0x80 {
@@ -33,20 +33,15 @@ func (c *Codec) readMessage(m *message, in []byte, p rawmem.Pointer) bool {
 			}
 		}
 		in = in[n:]
-		for next < len(m.fields) && uint64(m.fields[next].number) < tag>>3 {
-			next++
-		}
-		known := next < len(m.fields) && m.fields[next].tag == tag
-		if !known {
-			next, known = m.search(tag)
-		}
+		var known bool
+		last, known = m.search(tag, last)
 		switch {
 		case !known:
 			n = keepUnknown(tag, in, (*[]byte)(rawmem.Add(p, m.unknown)))
-		case m.fields[next].tag != tag:
+		case m.fields[last].tag != tag:
 			return false
 		default:
-			n = c.readField(&m.fields[next], in, rawmem.Add(p, m.fields[next].offset))
+			n = c.readField(&m.fields[last], in, rawmem.Add(p, m.fields[last].offset))
 		}
 		if n < 0 {
 			return false
@@ -56,8 +51,14 @@ func (c *Codec) readMessage(m *message, in []byte, p rawmem.Pointer) bool {
 	return true
 }
 
-// search returns the index of the field with the number of a tag.
-func (m *message) search(tag uint64) (i int, found bool) {
+// search returns the index of the field with the number of a tag. That is mostly the last one, or soon after it.
+func (m *message) search(tag uint64, last int) (index int, found bool) {
+	const near = 4
+	for i := last; i < min(last+near, len(m.fields)); i++ {
+		if m.fields[i].tag == tag {
+			return i, true
+		}
+	}
 	return slices.BinarySearchFunc(m.fields, tag>>3, func(f field, number uint64) int {
 		return cmp.Compare(uint64(f.number), number)
 	})
@@ -79,31 +80,27 @@ func keepUnknown(tag uint64, in []byte, unknown *[]byte) int {
 func (c *Codec) readField(f *field, in []byte, p rawmem.Pointer) int {
 	switch f.shape {
 	case optional:
-		*(*rawmem.Pointer)(p) = f.values.Take(1)
+		*(*rawmem.Pointer)(p) = f.newValue()
 		p = *(*rawmem.Pointer)(p)
 	case repeated:
-		p = f.extend(p, 1)
-	case packed:
-		all, length := protowire.ConsumeBytes(in)
-		for len(all) > 0 {
-			// The first growth leaves room for a short list at once. No element has less than one byte.
-			n := c.readValue(f, all, f.extend(p, min(len(all), 8)))
-			if n < 0 {
-				return declined
-			}
-			all = all[n:]
-		}
-		return length
+		p = f.extend(p)
 	case plain, nullable:
 	}
 	return c.readValue(f, in, p)
 }
 
-// extend appends a zero value to the slice at p and returns its address. A full slice grows by room at least.
-func (f *field) extend(p rawmem.Pointer, room int) rawmem.Pointer {
+func (f *field) newValue() rawmem.Pointer {
+	if f.kind == protoreflect.StringKind { // In a shared allocation, it would keep the strings of other records alive.
+		return f.values.New(1)
+	}
+	return f.values.Take(1)
+}
+
+// extend appends a zero value to the slice at p and returns its address.
+func (f *field) extend(p rawmem.Pointer) rawmem.Pointer {
 	slice := (*rawmem.SliceHeader)(p)
 	if slice.Len == slice.Cap {
-		slice.Cap += max(slice.Cap, room)
+		slice.Cap += max(slice.Cap, 2)
 		slice.Data = f.values.Grow(slice.Data, slice.Len, slice.Cap)
 	}
 	slice.Len++

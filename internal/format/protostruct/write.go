@@ -48,25 +48,14 @@ func (f *field) appendTo(dst []byte, p rawmem.Pointer) []byte {
 		if f.shape == optional {
 			p = target
 		}
-	case repeated, packed:
-		return f.appendList(dst, (*rawmem.SliceHeader)(p))
-	}
-	return f.appendValue(binary.AppendUvarint(dst, f.tag), p)
-}
-
-func (f *field) appendList(dst []byte, list *rawmem.SliceHeader) []byte {
-	if f.shape == repeated || list.Len == 0 {
+	case repeated:
+		list := (*rawmem.SliceHeader)(p)
 		for i := 0; i < list.Len && dst != nil; i++ {
 			dst = f.appendValue(binary.AppendUvarint(dst, f.tag), f.values.Index(list.Data, i))
 		}
 		return dst
 	}
-	dst = append(binary.AppendUvarint(dst, f.tag), 0)
-	start := len(dst)
-	for i := range list.Len {
-		dst = f.appendValue(dst, f.values.Index(list.Data, i))
-	}
-	return setLength(dst, start)
+	return f.appendValue(binary.AppendUvarint(dst, f.tag), p)
 }
 
 // isZero goes by the bits of a number, because -0.0 is written.
