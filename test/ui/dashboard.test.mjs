@@ -35,8 +35,8 @@ let visits = 0;
 
 // visit opens an address of the dashboard, lets use act on it, and looks at what the browser had to say. answers has
 // functions that make up the answers for some paths of REST.
-async function visit(name, hash, use, { expected = [], base = cluster.url, answers = {} } = {}) {
-  const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, colorScheme: "light", reducedMotion: "reduce" });
+async function visit(name, hash, use, { expected = [], base = cluster.url, answers = {}, timezoneId } = {}) {
+  const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, colorScheme: "light", reducedMotion: "reduce", timezoneId });
   const page = await context.newPage();
   page.setDefaultTimeout(patience);
   const complaints = [];
@@ -277,6 +277,7 @@ test("vertex: subtasks as REST counts them", async () => {
     }
     await pane(page, "Backpressure");
     await shows(page, drawer(page).getByRole("row"), async () => (await cluster.get(`/jobs/${running}/vertices/${v.id}/backpressure`)).subtasks[0].backpressureLevel);
+    await drawer(page).locator("th[aria-sort=descending]", { hasText: "Busy" }).waitFor();
     await screenshot(page, "vertex-backpressure");
     await pane(page, "Watermarks");
     const marks = drawer(page);
@@ -284,6 +285,11 @@ test("vertex: subtasks as REST counts them", async () => {
     // Watermarks move: the page has to come to one that REST has told before.
     const [before] = await cluster.get(`/jobs/${running}/vertices/${v.id}/watermarks`);
     await until("watermarks go on", async () => Number(await marks.getByRole("row").nth(1).getByRole("cell").last().innerText()) >= Number(before.value));
+    for (const [direction, first] of Object.entries({ ascending: "0", descending: "1" })) {
+      await marks.getByRole("button", { name: /^Subtask/ }).click();
+      await marks.locator(`th[aria-sort=${direction}]`).waitFor();
+      assert.equal(await marks.locator("td").first().innerText(), first);
+    }
     await pane(page, "Metrics");
     await page.locator(".charts .key").filter({ hasText: /max [\d.]+/ }).nth(2).waitFor();
     await screenshot(page, "vertex-metrics");
@@ -296,6 +302,8 @@ test("vertex: subtasks as REST counts them", async () => {
       await page.getByRole("button", { name: "Remove the chart of " + name }).click();
     }
     await page.getByLabel("Add a chart").selectOption("numRecordsInPerSecond");
+    await page.reload();
+    await until("the choice is kept", async () => (await page.getByRole("button", { name: /^Remove the chart/ }).count()) === 1);
     await page.locator(".charts .key").filter({ hasText: /max [\d.]+/ }).waitFor();
     await page.getByRole("combobox", { name: /^Subtask/ }).selectOption("1");
     await page.locator(".charts .key").filter({ hasText: /subtask 1: [\d.]+/ }).waitFor();
@@ -517,6 +525,14 @@ test("overview: an application says why its job does not match its configuration
     await shows(page, card.locator(".state"), "failed");
     assert.equal(await card.getByRole("link", { name: "Versions" }).getAttribute("href"), "#/" + path(running, "versions"));
   }, { answers });
+});
+
+test("explain: times are in the browser's zone", async () => {
+  const told = await cluster.get(`/jobs/${running}/explain`);
+  const answers = { [path(running, "explain")]: () => ({ ...told, sentence: "It waits since 2026-01-02 20:00:00 UTC." }) };
+  await visit("time-zone", path(running), async (page) => {
+    await shows(page, page.locator(".causes"), "It waits since 2026-01-03 01:30:00.");
+  }, { answers, timezoneId: "Asia/Kolkata" });
 });
 
 test("vertex: backpressure leads to the busy vertex", async () => {
@@ -836,9 +852,9 @@ test("submit: upload, plan, run, savepoint, stop", async () => {
   await visit("submit", "submit", async (page) => {
     await page.getByLabel("Binary").setInputFiles(join(process.env.BIN, "program"));
     await page.getByRole("button", { name: "Upload" }).click();
-    await page.getByLabel("Program arguments").fill('-rate "1 0"');
+    await page.getByLabel("Program arguments").fill('-rate "1 \\"0\\""');
     await page.getByRole("button", { name: "Show plan" }).click();
-    await page.getByText(/invalid value "1 0" for flag -rate/).waitFor(); // as one argument
+    await page.getByText(/invalid value "1 \\"0\\"" for flag -rate/).waitFor(); // as one argument
     await page.getByLabel("Program arguments").fill("-rate 100");
     await page.getByLabel("Configuration").fill("execution.checkpointing.interval: 2 s\n\n");
     await page.getByRole("button", { name: "Show plan" }).click();

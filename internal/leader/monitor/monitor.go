@@ -197,6 +197,9 @@ func (m *Monitor) Observe(ctx context.Context, id core.JobID) {
 		}
 		diagnose(&health, explain.Explain(facts))
 		health.Restarts, health.LastCheckpoint = facts.Restarts, facts.LastCompleted
+		if j.Status == core.JobRestarting {
+			health.LastCheckpoint = m.lastCompleted(ctx, id)
+		}
 		health.Unchanged = facts.Unchanged
 		health.StateSize, health.TableRows = facts.StateBytes, tableRows(facts)
 		marks = m.Watermarks(ctx, j)

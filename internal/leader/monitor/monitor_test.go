@@ -2,12 +2,14 @@ package monitor
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
@@ -25,6 +27,36 @@ func TestRowsThatAreNotCountedAreNotZero(t *testing.T) {
 		if rows := tableRows(f); rows == nil || *rows != want {
 			t.Errorf("got %v, want %d", rows, want)
 		}
+	}
+}
+
+// restartingJob is a Dispatcher whose job restarts, and has a checkpoint that completed at 1,020 ms.
+type restartingJob struct{ rpc.DispatcherGateway }
+
+func (restartingJob) RequestJob(context.Context, *pb.RequestJobRequest) (*pb.RequestJobResponse, error) {
+	job, err := json.Marshal(&scheduler.ArchivedJob{Status: core.JobRestarting})
+	return &pb.RequestJobResponse{Job: job}, err
+}
+
+func (restartingJob) RequestCheckpoints(
+	context.Context, *pb.RequestCheckpointsRequest,
+) (*pb.RequestCheckpointsResponse, error) {
+	var all core.CheckpointStatistics
+	all.Latest.Completed = &core.CheckpointStats{Trigger: 1000, Duration: 20}
+	statistics, err := json.Marshal(&all)
+	return &pb.RequestCheckpointsResponse{Statistics: statistics}, err
+}
+
+func TestARestartingJobShowsItsLastCheckpoint(t *testing.T) {
+	c, err := conf.Load("", nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := New(Config{Conf: c, Now: time.Now, Dispatcher: restartingJob{}})
+	var id core.JobID
+	m.Observe(t.Context(), id)
+	if got := m.jobs[id].health.LastCheckpoint; got != 1020 {
+		t.Errorf("the last checkpoint is at %d", got)
 	}
 }
 

@@ -1,7 +1,7 @@
 // The Tables page: the catalog as a graph and as a list, and the definition and the first rows of one table.
 import { useEffect, useState } from "preact/hooks";
 import { usePoll, type CatalogTable, type Features, type JobHealth, type Topic } from "./api";
-import { bytes, counted, cut, duration } from "./format";
+import { bytes, counted, cut, duration, localTimes } from "./format";
 import { HowToConnect } from "./connect";
 import { execute, type Result } from "./gateway";
 import { Drawing } from "./drawing";
@@ -44,7 +44,8 @@ const condition = (t: Entry) => (t.status === "RUNNING" && t.health ? t.health.h
 const Condition = ({ of }: { of: Entry }) => (!of.status ? <>–</> : condition(of) === of.status ? <State pill of={of.status} /> : <Health of={condition(of)} />);
 
 // problems are the sentences that say what is wrong with a table.
-const problems = (t: Entry) => [t.reason, t.health && !["healthy", "idle"].includes(t.health.health) && t.health.sentence].filter((s): s is string => !!s);
+const problems = (t: Entry) => [t.reason, t.health && !["healthy", "idle"].includes(t.health.health) && t.health.sentence].filter((s): s is string => !!s)
+  .map(localTimes);
 
 export function TablesPage({ name, pane }: { name: string; pane: string }) {
   const seen = usePoll<{ tables: CatalogTable[] }>("/catalog", 2000);

@@ -45,6 +45,13 @@ export function time(ms: number): string {
   return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())} ${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}`;
 }
 
+// localTimes puts the times in a sentence of the server into the browser's time zone, which the pages use.
+export const localTimes = (text: string) =>
+  text.replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g, (utc, day: string, clock: string) => {
+    const at = Date.parse(`${day}T${clock}Z`);
+    return at > 0 && new Date(at).getTimezoneOffset() !== 0 ? time(at) : utc;
+  });
+
 // counted is a number of things: 1 record, 2 records.
 export const counted = (n: number, thing: string) => `${n < 10_000 ? n : count(n)} ${thing}${n === 1 ? "" : "s"}`;
 

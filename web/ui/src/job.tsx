@@ -6,7 +6,7 @@ import { serverNow, usePoll, type Checkpoints, type Explanation, type Failure, t
 import { LatestChange, Rescales } from "./changes";
 import { CheckpointsView } from "./checkpoints";
 import { Exceptions, firstLine } from "./exceptions";
-import { bytes, count, duration, time, watermark } from "./format";
+import { bytes, count, duration, localTimes, time, watermark } from "./format";
 import { Graph, skew } from "./graph";
 import { withHeadlines } from "./headline";
 import { ended } from "./jobs";
@@ -113,7 +113,7 @@ const Causes = ({ job, all }: { job: string; all: Explanation[] }) => (
   <div class={"notice causes health-" + all[0]!.health} role="status">
     {all.map((f) => (
       <div key={f.cause}>
-        {f.sentence}
+        {localTimes(f.sentence)}
         {f.vertex && (
           <span class="soft">
             {" "}<a href={`#/jobs/${job}/vertices/${f.vertex}`}>{f.subtask === null ? "Vertex" : `Subtask ${f.subtask}`}</a>: {f.metric} {evidence(f)}

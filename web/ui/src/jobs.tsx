@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { serverNow, usePoll, type JobHealth, type JobLine, type Member, type Overview } from "./api";
 import { Application } from "./application";
-import { count, counted, duration, time } from "./format";
+import { count, counted, duration, localTimes, time } from "./format";
 import { Health, ID, Problem, State, Tasks, Tile, useFirst, useSort } from "./parts";
 
 export const ended = (state: string) => ["FINISHED", "CANCELED", "FAILED"].includes(state);
@@ -11,7 +11,9 @@ export const ended = (state: string) => ["FINISHED", "CANCELED", "FAILED"].inclu
 const Diagnosis = ({ job, of }: { job: JobLine; of?: JobHealth }) => (
   <td class="diagnosis">
     {of && of.health !== "ended" ? <Health of={of.health} /> : <State pill of={job.state} />}
-    {of && of.health !== "healthy" && <div class="soft brief" title={of.sentence}>{of.sentence}</div>}
+    {of && of.health !== "healthy" && (
+      <div class="soft brief" title={localTimes(of.sentence)}>{localTimes(of.sentence)}</div>
+    )}
   </td>
 );
 
@@ -37,7 +39,7 @@ function JobTable({ jobs, none, health }: { jobs: JobLine[]; none: string; healt
     Name: (j) => j.name, State: (j) => j.state, Health: rank, Started: (j) => j["start-time"], Ended: (j) => j["end-time"],
     Duration: (j) => j.duration, "Records/s": (j) => of(j)?.["records-in"] ?? -1, Lag: (j) => of(j)?.lag ?? -1,
     Restarts: (j) => of(j)?.restarts ?? -1, "Checkpoint age": (j) => -(of(j)?.["last-checkpoint"] ?? 0),
-  });
+  }, { table: health ? "running" : "completed" });
   const [shown, more] = useFirst(sorted, 50);
   if (jobs.length === 0) {
     return <p class="empty">{none}</p>;

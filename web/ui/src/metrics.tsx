@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { usePoll, type Aggregate, type Backpressure, type Job, type Mark, type Metric } from "./api";
 import { bytes, count, duration, known, percent, time, watermark } from "./format";
-import { Aggregates, Chart, LoadBar, Problem, SubtaskChoice, Tile, useHistory, useSort } from "./parts";
+import { Aggregates, Chart, LoadBar, Problem, SubtaskChoice, Tile, useHistory, useRemembered, useSort } from "./parts";
 import { History } from "./summary";
 
 const first = ["numRecordsInPerSecond", "numRecordsOutPerSecond", "busyTimeMsPerSecond"];
@@ -23,7 +23,7 @@ export function MetricCharts({ at, subtasks }: { at: string; subtasks: number })
   const [subtask, pick] = useState("");
   const seen = usePoll<Aggregate[]>(at, 10000); // operators come when they start
   const names = (seen.value ?? []).map((m) => m.id).sort();
-  const [chosen, choose] = useState(first);
+  const [chosen, choose] = useRemembered("metrics " + at, first);
   const shown = chosen.filter((name) => names.includes(name));
   const [sought, seek] = useState("");
   const rest = names.filter((name) => !shown.includes(name) && name.toLowerCase().includes(sought.trim().toLowerCase()));
@@ -89,7 +89,9 @@ export function Pressure({ job, marks, vertex }: { job: Job; marks: Map<string, 
   const cause = busiestDownstream(job, marks, vertex);
   const seen = usePoll<Backpressure>(at + "/backpressure");
   const subtasks = seen.value?.subtasks ?? [];
-  const { sorted, head } = useSort(subtasks, { Subtask: (s) => s.subtask, Backpressured: (s) => s.ratio, Busy: (s) => s.busyRatio, Idle: (s) => s.idleRatio });
+  const { sorted, head } = useSort(subtasks, {
+    Subtask: (s) => s.subtask, Backpressured: (s) => s.ratio, Busy: (s) => s.busyRatio, Idle: (s) => s.idleRatio,
+  }, { largestFirst: "Busy" });
   return (
     <section>
       <p>{seen.value?.backpressureLevel ? `Backpressure status: ${seen.value.backpressureLevel}` : seen.value && "No subtask is running."}</p>
@@ -131,7 +133,12 @@ export function Pressure({ job, marks, vertex }: { job: Job; marks: Map<string, 
 // Watermarks tells how far event time has come in each subtask, and which subtask before them they wait for.
 export function Watermarks({ job, mark, at }: { job: Job; mark?: Mark; at: string }) {
   const seen = usePoll<Metric[]>(at + "/watermarks");
-  const all = seen.value ?? [];
+  const { sorted, head } = useSort(seen.value ?? [], {
+    Subtask: (m) => parseInt(m.id), "Input watermark": (m) => Number(m.value),
+  });
+  if (seen.value?.length === 0) {
+    return <p class="soft">No subtask is running.</p>;
+  }
   const last = mark?.["waits-for"];
   const sent = Number(last?.watermark);
   const lead = Number(last?.first) - sent;
@@ -147,10 +154,10 @@ export function Watermarks({ job, mark, at }: { job: Job; mark?: Mark; at: strin
       <div class="scroll" tabIndex={0}>
         <table>
           <thead>
-            <tr><th class="n">Subtask</th><th>Input watermark</th><th class="n">Milliseconds</th></tr>
+            <tr>{head("Subtask", "n")}{head("Input watermark")}<th class="n">Milliseconds</th></tr>
           </thead>
           <tbody>
-            {all.map((m) => (
+            {sorted.map((m) => (
               <tr key={m.id}>
                 <td class="n">{m.id.split(".")[0]}</td>
                 <td class="one">{watermark(Number(m.value))}</td>

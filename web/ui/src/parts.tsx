@@ -208,9 +208,21 @@ export const LoadLegend = ({ note }: { note?: string }) => (
   </p>
 );
 
+// useRemembered is a state that lasts as long as the browser's tab, through reloads and visits to other pages.
+export function useRemembered<T>(key: string, initial: T): [T, (value: T) => void] {
+  const [, redraw] = useState<T>();
+  const kept = sessionStorage.getItem(key);
+  const set = (value: T) => (sessionStorage.setItem(key, JSON.stringify(value)), redraw(value));
+  return [kept === null ? initial : (JSON.parse(kept) as T), set];
+}
+
 // useSort sorts the rows of a table by the column that is chosen; head makes the heads of those that can be.
-export function useSort<T>(rows: T[], by: Record<string, (row: T) => string | number>) {
-  const [chosen, choose] = useState({ name: "", down: false });
+// largestFirst names the column to begin with. table tells tables with the same columns apart.
+export function useSort<T>(
+  rows: T[], by: Record<string, (row: T) => string | number>, { largestFirst = "", table = "" } = {},
+) {
+  const initial = { name: largestFirst, down: largestFirst !== "" };
+  const [chosen, choose] = useRemembered(`sort ${table} ${Object.keys(by).join()}`, initial);
   const value = by[chosen.name];
   const order = (a: string | number, b: string | number) => (a < b ? -1 : a > b ? 1 : 0) * (chosen.down ? -1 : 1);
   const head = (name: string, kind?: string) => (

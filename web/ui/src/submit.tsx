@@ -19,6 +19,10 @@ export async function uploadProgram(f: File): Promise<string> {
   return (await send<{ filename: string }>("POST", "/jars/upload", form)).filename.split("/").pop()!;
 }
 
+// withoutEscapes rewrites each \" within double quotes for the server, which knows quotes but, like Flink, no escapes.
+export const withoutEscapes = (args: string) =>
+  args.replace(/'[^']*'|"(?:\\"|[^"])*"/g, (part) => (part[0] === '"' ? part.replaceAll('\\"', `"'"'"`) : part));
+
 export function SubmitPage() {
   const seen = usePoll<{ files: Program[] }>("/jars", 3000);
   const file = useRef<HTMLInputElement>(null);
@@ -80,7 +84,7 @@ function Run({ id }: { id: string }) {
   const [error, fail] = useState<Error>();
   const [busy, setBusy] = useState(false);
   const body = () => ({
-    programArgs: args, // the server knows quotes
+    programArgs: withoutEscapes(args),
     flinkConfiguration: Object.fromEntries(settings.split("\n").flatMap((l) => (l.trim() ? [/^\s*([^:=]*?)\s*(?:[:=]\s*(.*?)\s*)?$/.exec(l)!] : [])).map((m) => [m[1]!, m[2] ?? ""])),
     ...(parallelism && { parallelism: Number(parallelism) }),
     ...(savepoint && { savepointPath: savepoint, allowNonRestoredState: lenient }),

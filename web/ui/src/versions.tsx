@@ -4,7 +4,7 @@ import { operate, usePoll, type Features } from "./api";
 import { Ask } from "./dialog";
 import { counted, time } from "./format";
 import { ID, Problem } from "./parts";
-import { uploadProgram } from "./submit";
+import { uploadProgram, withoutEscapes } from "./submit";
 
 interface Version {
   number: number;
@@ -88,7 +88,7 @@ function Upgrade({ id, versions }: { id: string; versions: Versions }) {
     if (!f) {
       throw new Error("Choose the new binary first.");
     }
-    await trigger("upgrades", { programArgs: args }, await uploadProgram(f));
+    await trigger("upgrades", { programArgs: withoutEscapes(args) }, await uploadProgram(f));
   };
   const uploads = may?.["web-submit"] !== false;
   const idle = !busy && !versions.pending;
