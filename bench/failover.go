@@ -60,9 +60,9 @@ func each(engineName, variant string) time.Duration {
 	case engineName == engine:
 		return 6 * time.Second
 	case variant == killOfHeartbeats:
-		return 20 * time.Second
-	default:
 		return 40 * time.Second
+	default:
+		return time.Minute
 	}
 }
 

@@ -14,7 +14,7 @@ func upgradePeriod(engineName string) time.Duration {
 	if engineName == engine {
 		return 8 * time.Second
 	}
-	return 20 * time.Second
+	return 40 * time.Second // On slow cores, its input would otherwise end before the last upgrade.
 }
 
 var savepointPath = regexp.MustCompile(`Savepoint completed\. Path: (\S+)`)
