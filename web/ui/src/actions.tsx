@@ -44,7 +44,7 @@ export function RescaleDialog({ id, name, say, onClose }: { id: string; name: st
       <p>The job keeps its state, and switches at a checkpoint. Vertices that set their own parallelism keep it.</p>
       <label>
         New parallelism
-        <input name="parallelism" type="number" min={1} required />
+        <input name="parallelism" type="number" min={1} max={32768} required />
       </label>
       <p class="soft">{now !== undefined && `It is ${now} now. `}{free !== undefined && `The cluster has ${counted(free, "free slot")}.`}</p>
       <Problem of={job.error} />

@@ -42,7 +42,8 @@ export function VertexScaling({ job, at }: { job: Job; at: string }) {
           <label key={key}>
             {label}{" "}
             <input
-              class="short" type="number" min={1} value={typed[key] ?? ""} placeholder={String(shown[key])}
+              class="short" type="number" min={1} max={32768} value={typed[key] ?? ""}
+              placeholder={String(shown[key])}
               onInput={(e) => type({ ...typed, [key]: e.currentTarget.value })}
             />
           </label>
