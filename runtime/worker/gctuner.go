@@ -6,11 +6,16 @@ import (
 	"runtime/metrics"
 	"sync"
 	"time"
+
+	"github.com/flink-go/flink-go/internal/sys/proc"
 )
 
 // DefaultGCRoom is the default number of bytes by which the heap may grow between GC cycles. It trades a worker's
 // memory against CPU. A fixed GOGC would collect a small heap too often and let a large one double.
 const DefaultGCRoom = 32 << 20
+
+// A process that makes garbage fast gets up to maxBusyRoom as its headroom, or its memory divided by busyShare.
+const maxBusyRoom, busyShare = 3 * DefaultGCRoom, 16
 
 // startBytes is how much a worker allocates before it gets its headroom. What its tasks keep for life then fills the
 // gaps that garbage has left, which cannot be returned to the system.
@@ -33,6 +38,7 @@ const (
 // returns its garbage to the system.
 type GCTuner struct {
 	room   uint64
+	most   uint64 // the headroom of a busy process; 0 if the caller has chosen room
 	before int
 	cpu    cpuClock
 	worker bool // the process is a worker, so the tuner also decides on its huge pages
@@ -40,7 +46,8 @@ type GCTuner struct {
 	mu             sync.Mutex
 	stopped        bool
 	percent        int
-	gcCPU, userCPU float64 // cumulative CPU seconds at the last GC cycle
+	gcCPU, userCPU float64   // cumulative CPU seconds at the last GC cycle
+	cycle          heapState // at that cycle
 
 	quiet   *time.Timer // is stopped while resting
 	resting bool        // the garbage has been returned, and little was allocated since
@@ -53,8 +60,8 @@ type GCTuner struct {
 // allocator from batching it with other tiny objects.
 type gcSentinel struct{ _ *gcSentinel }
 
-// StartGCTuner starts tuning for a headroom of room bytes, or DefaultGCRoom if room <= 0. Stop restores the old
-// setting.
+// StartGCTuner starts tuning for a headroom of room bytes. If room <= 0, that is DefaultGCRoom, and up to three times as
+// much while the process allocates fast and has ample memory. Stop restores the old setting.
 func StartGCTuner(room int64) *GCTuner { return startGCTuner(room, runtimeCPU{}, false) }
 
 // cpuClock returns the CPU time that the process has spent so far on GC and on user code.
@@ -69,10 +76,11 @@ func (runtimeCPU) seconds() (gc, user float64) {
 }
 
 func startGCTuner(room int64, cpu cpuClock, worker bool) *GCTuner {
-	if room <= 0 {
-		room = DefaultGCRoom
-	}
 	t := &GCTuner{room: uint64(room), cpu: cpu, worker: worker, percent: maxGCPercent, last: readHeap()}
+	if room <= 0 {
+		t.room, t.most = DefaultGCRoom, uint64(min(maxBusyRoom, proc.ContainerMemory()/busyShare))
+	}
+	t.cycle = t.last
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.before = debug.SetGCPercent(t.next(t.last))
@@ -121,10 +129,21 @@ func (t *GCTuner) collected() {
 func (t *GCTuner) next(heap heapState) int {
 	gc, user := t.cpu.seconds()
 	affordable := affordablePercent(t.percent, gc-t.gcCPU, user-t.userCPU)
-	if t.gcCPU, t.userCPU = gc, user; t.worker && heap.allocated < startBytes {
+	// A worker's memory limit changes with its slots.
+	busy := min(busyRoom(t.cycle, heap), t.most, uint64(debug.SetMemoryLimit(-1)/busyShare))
+	t.gcCPU, t.userCPU, t.cycle = gc, user, heap
+	if t.worker && heap.allocated < startBytes {
 		return minGCPercent
 	}
-	return max(gcPercent(t.room, heap.live, heap.scan), affordable)
+	return max(gcPercent(max(t.room, busy), heap.live, heap.scan), affordable)
+}
+
+// busyRoom returns the headroom that would last for a second, at the rate of allocation between two GC cycles. Even a
+// small heap takes milliseconds to collect, which is a tenth of the CPU time of a job that reads a backlog. The result
+// at most doubles with each cycle, so that a short burst gets no more memory.
+func busyRoom(before, now heapState) uint64 {
+	const doubling = time.Second / 2
+	return uint64(float64(now.allocated-before.allocated) / max(now.at.Sub(before.at), doubling).Seconds())
 }
 
 // affordablePercent returns the GC percentage at which GC would take gcShare of the program's CPU time, given the CPU

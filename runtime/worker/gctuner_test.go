@@ -35,6 +35,32 @@ func TestCostlyCollectionsBecomeRarer(t *testing.T) {
 	}
 }
 
+func TestHeadroomFollowsTheRateOfAllocation(t *testing.T) {
+	const fast, slow = 50 * time.Millisecond, 5 * time.Second
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	heap := heapState{live: 16 << 20}
+	tuner := &GCTuner{room: DefaultGCRoom, most: maxBusyRoom, cpu: new(scriptedCPU)}
+	for _, step := range []struct {
+		name                   string
+		after                  time.Duration
+		allocated, limit, want uint64 // in MiB
+	}{
+		{"a short burst", time.Millisecond, 4, 8192, 32},
+		{"a backlog begins", fast, 32, 8192, 64},
+		{"it lasts", fast, 64, 8192, 96},
+		{"less memory", fast, 96, 1024, 64},
+		{"a small worker", fast, 64, 512, 32},
+		{"a moderate rate", time.Second, 48, 8192, 48},
+		{"a trickle", slow, 48, 8192, 32},
+	} {
+		debug.SetMemoryLimit(int64(step.limit << 20))
+		heap.at, heap.allocated = heap.at.Add(step.after), heap.allocated+step.allocated<<20
+		if got := uint64(tuner.next(heap)) * heap.live / 100 >> 20; got != step.want {
+			t.Errorf("%s: %d MiB of headroom, want %d", step.name, got, step.want)
+		}
+	}
+}
+
 // scriptedCPU fakes the CPU times. With real ones, GC would always look expensive in a test that does little else.
 type scriptedCPU struct {
 	costly   atomic.Bool
