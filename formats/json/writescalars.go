@@ -72,6 +72,9 @@ func (w *writer) float(dst []byte, f float64, bits int) []byte {
 
 func appendString(dst []byte, s string) []byte {
 	const hex = "0123456789abcdef"
+	if quoted, ok := jsonscan.AppendShort(dst, s); ok {
+		return quoted
+	}
 	dst = append(dst, '"')
 	for {
 		end := jsonscan.PlainEnd(s, 0)

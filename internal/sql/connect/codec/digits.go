@@ -25,6 +25,12 @@ func appendDigits(dst []byte, digits uint64, n int) []byte {
 	return binary.LittleEndian.AppendUint64(dst, digits|'0'*swar.Ones)[:len(dst)+n]
 }
 
+// appendFraction appends the point and the decimals of n / 1e8. It leaves out trailing zeros after the first decimal.
+func appendFraction(dst []byte, n uint64) []byte {
+	decimals := eightDigits(n)
+	return appendDigits(append(dst, '.'), decimals, 8-bits.LeadingZeros64(decimals|1)/8)
+}
+
 // appendInt is a faster strconv.AppendInt.
 func appendInt(dst []byte, n int64) []byte {
 	switch u := uint64(n); {
@@ -48,8 +54,7 @@ func appendDouble(dst []byte, f float64) []byte {
 			if f < 0 {
 				dst = append(dst, '-')
 			}
-			decimals := eightDigits(uint64(n) % unit)
-			return appendDigits(append(appendInt(dst, n/unit), '.'), decimals, 8-bits.LeadingZeros64(decimals|1)/8)
+			return appendFraction(appendInt(dst, n/unit), uint64(n)%unit)
 		}
 	}
 	return display.AppendFloat(dst, f, 64)

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/flink-go/flink-go/internal/format/swar"
 	"github.com/flink-go/flink-go/internal/sql/display"
@@ -31,5 +32,24 @@ func TestNumbersAreWrittenAsByTheGeneralFunctions(t *testing.T) {
 		check(n)
 		check(n * 10_001)
 		check(int64(random.Uint64()) >> random.IntN(64))
+	}
+}
+
+func TestTimestampsAreWrittenAsByPackageTime(t *testing.T) {
+	check := func(micros int64) {
+		want := "x" + time.UnixMicro(micros).UTC().Format("2006-01-02T15:04:05.999999")
+		if got := appendTimestamp([]byte("x"), micros, 'T'); string(got) != want {
+			t.Fatalf("got %s, want %s", got, want)
+		}
+	}
+	for _, year := range []int{0, 1, 1970, 10_000} {
+		start := time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro()
+		check(start - 1)
+		check(start)
+	}
+	random := rand.New(rand.NewPCG(3, 4))
+	for range 20_000 {
+		micros := int64(random.Uint64()) >> (4 + random.IntN(10))
+		check(micros - micros%int64(swar.PowersOfTen[random.IntN(8)]))
 	}
 }

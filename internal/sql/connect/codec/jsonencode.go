@@ -45,6 +45,8 @@ func (e *jsonEncoder) Append(dst []byte, b *vector.Batch, row int) ([]byte, erro
 			dst = append(AppendJSONString(m.appendPrefix(dst), v.Strs[row]), ',')
 		case m.typ.Kind == types.Double && isFinite(v.Floats[row]):
 			dst = append(appendDouble(m.appendPrefix(dst), v.Floats[row]), ',')
+		case m.typ.Kind == types.Timestamp && !e.PadFractions:
+			dst = append(appendTimestamp(append(m.appendPrefix(dst), '"'), v.Ints[row], e.separator), '"', ',')
 		default:
 			dst = e.member(dst, m, v.Get(row))
 			if e.err != nil {
@@ -150,6 +152,9 @@ func (e *jsonEncoder) nested(dst []byte, n *node, packed string) []byte {
 
 // AppendJSONString appends s in quotes. Bytes that are not UTF-8 become U+FFFD.
 func AppendJSONString(dst []byte, s string) []byte {
+	if quoted, ok := jsonscan.AppendShort(dst, s); ok {
+		return quoted
+	}
 	dst = append(dst, '"')
 	for {
 		end := jsonscan.PlainEnd(s, 0)

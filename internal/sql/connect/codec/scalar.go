@@ -144,6 +144,8 @@ func appendScalar(dst []byte, t *types.Type, x vector.Value, separator byte) []b
 		return strconv.AppendInt(dst, x.Int/1000, 10)
 	case types.Binary, types.Varbinary:
 		return base64.StdEncoding.AppendEncode(dst, []byte(x.Str))
+	case types.Date:
+		return appendDate(dst, x.Int)
 	case types.Time:
 		return appendClock(dst, x.Int)
 	case types.Timestamp:

@@ -1,7 +1,6 @@
 package codec
 
 import (
-	"bytes"
 	"time"
 
 	"github.com/flink-go/flink-go/internal/format/swar"
@@ -147,18 +146,29 @@ func parseOffset(s string) (int64, bool) {
 	return offset, hours|minutes|seconds >= 0 && hours <= 18 && minutes < 60 && seconds < 60
 }
 
-// appendClock writes no more fractional digits than needed.
+// appendClock writes a time of day, with no more fractional digits than needed.
 func appendClock(dst []byte, micros int64) []byte {
-	dst = append(calendar.AppendPadded(dst, micros/calendar.Hour, 2), ':')
-	dst = append(calendar.AppendPadded(dst, micros/calendar.Minute%60, 2), ':')
-	dst = calendar.AppendPadded(dst, micros/calendar.Second%60, 2)
-	if micros%calendar.Second == 0 {
+	const colons = (':' - '0') * (1<<16 | 1<<40) // They replace the zeros in hh0mm0ss.
+	seconds, fraction := uint64(micros/calendar.Second), uint64(micros%calendar.Second)
+	dst = appendDigits(dst, eightDigits(seconds/3600*1e6+seconds/60%60*1e3+seconds%60)|colons, 8)
+	if fraction == 0 {
 		return dst
 	}
-	return bytes.TrimRight(calendar.AppendFraction(append(dst, '.'), micros, 6), "0")
+	return appendFraction(dst, fraction*100)
+}
+
+func appendDate(dst []byte, days int64) []byte {
+	year, month, day := calendar.Date(days)
+	if year < 0 || year > 9999 {
+		return display.Append(dst, types.Of(types.Date), vector.Value{Int: days}, nil)
+	}
+	digits := eightDigits(uint64(year*10000 + month*100 + day))
+	dst = append(appendDigits(dst, digits, 4), '-')
+	dst = append(appendDigits(dst, digits>>32, 2), '-')
+	return appendDigits(dst, digits>>48, 2)
 }
 
 func appendTimestamp(dst []byte, micros int64, separator byte) []byte {
-	dst = display.Append(dst, types.Of(types.Date), vector.Value{Int: calendar.FloorDiv(micros, calendar.Day)}, nil)
+	dst = appendDate(dst, calendar.FloorDiv(micros, calendar.Day))
 	return appendClock(append(dst, separator), calendar.FloorMod(micros, calendar.Day))
 }
