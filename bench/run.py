@@ -44,6 +44,7 @@ WORKLOADS = {
     "pipeline": ("Job pipelines, beside bare TCP, Kafka and NATS", "python3 bench/workloads/pipeline.py"),
     "pipeline backlog": ("A backlog that exceeds a pipeline's buffers", "go run ./bench/pipeline backlog"),
     "compile": ("Rebuilding a job after an edit", "python3 bench/workloads/compile.py"),
+    "bare": ("Nexmark and word count in Go, beside bare loops", "python3 bench/workloads/bare.py"),
     "release": ("Nexmark and word count, beside the last release", "python3 bench/workloads/release.py"),
 }
 # These are the workloads of the Go program in this folder. They share its flags, and one run can have several.
