@@ -22,6 +22,7 @@ const suspendedRoom = restRoom / 4
 type heapState struct {
 	at         time.Time
 	live, scan uint64 // bytes at the last GC cycle
+	roots      uint64 // bytes of stacks and globals
 	allocated  uint64 // bytes so far
 	cycles     uint64 // so far, without those that the program has asked for
 }
@@ -29,10 +30,13 @@ type heapState struct {
 func readHeap() heapState {
 	s := []metrics.Sample{
 		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}, {Name: "/gc/heap/allocs:bytes"},
-		{Name: "/gc/cycles/automatic:gc-cycles"},
+		{Name: "/gc/cycles/automatic:gc-cycles"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"},
 	}
 	metrics.Read(s)
-	return heapState{time.Now(), s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64(), s[3].Value.Uint64()}
+	return heapState{
+		at: time.Now(), live: s[0].Value.Uint64(), scan: s[1].Value.Uint64(), allocated: s[2].Value.Uint64(),
+		cycles: s[3].Value.Uint64(), roots: s[4].Value.Uint64() + s[5].Value.Uint64(),
+	}
 }
 
 // quietTime is how long a process must allocate little before it rests. It grows with the cost of collecting, so that
@@ -68,14 +72,23 @@ func (t *GCTuner) restIfQuiet() {
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.last = readHeap(); t.resting && !t.stopped && t.last.live < t.room {
-		t.percent = int(min(max(100*restRoom/max(t.last.live, 1), minGCPercent), 100))
-		t.off = false
-		debug.SetGCPercent(t.percent)
-		if t.worker {
-			hugeheap.Suspend(true)
-		}
+	t.last = readHeap()
+	if !t.resting || t.stopped {
+		return
 	}
+	t.percent, t.off = restPercent(t.room, t.last), false
+	debug.SetGCPercent(t.percent)
+	if t.worker && t.last.live < t.room {
+		hugeheap.Suspend(true)
+	}
+}
+
+// restPercent returns the GC percentage during a rest. A large heap gives up only what it has got for being busy.
+func restPercent(room uint64, heap heapState) int {
+	if heap.live >= room {
+		return gcPercent(room, heap.live, heap.scan)
+	}
+	return int(min(max(100*restRoom/max(heap.live, 1), minGCPercent), 100))
 }
 
 // wake ends the rest if the last GC cycle calls for that, and reports whether it has. t.mu is held.

@@ -104,3 +104,11 @@ func TestASuspendedCollectorStillBoundsTheGarbage(t *testing.T) {
 		runtime.Gosched()
 	}
 }
+
+func TestARestHasNoBusyHeadroom(t *testing.T) {
+	for live, want := range map[uint64]uint64{8 << 20: restRoom, 40 << 20: DefaultGCRoom} {
+		if got := uint64(restPercent(DefaultGCRoom, heapState{live: live})) * live / 100; got != want {
+			t.Errorf("%d bytes alive have %d of headroom, want %d", live, got, want)
+		}
+	}
+}

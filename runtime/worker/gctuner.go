@@ -60,8 +60,8 @@ type GCTuner struct {
 // allocator from batching it with other tiny objects.
 type gcSentinel struct{ _ *gcSentinel }
 
-// StartGCTuner starts tuning for a headroom of room bytes. If room <= 0, that is DefaultGCRoom, and up to three times as
-// much while the process allocates fast and has ample memory. Stop restores the old setting.
+// StartGCTuner starts tuning for a headroom of room bytes. If room <= 0, that is DefaultGCRoom, and up to three times
+// as much while the process allocates fast and has ample memory. Stop restores the old setting.
 func StartGCTuner(room int64) *GCTuner { return startGCTuner(room, runtimeCPU{}, false) }
 
 // cpuClock returns the CPU time that the process has spent so far on GC and on user code.
@@ -78,7 +78,8 @@ func (runtimeCPU) seconds() (gc, user float64) {
 func startGCTuner(room int64, cpu cpuClock, worker bool) *GCTuner {
 	t := &GCTuner{room: uint64(room), cpu: cpu, worker: worker, percent: maxGCPercent, last: readHeap()}
 	if room <= 0 {
-		t.room, t.most = DefaultGCRoom, uint64(min(maxBusyRoom, proc.ContainerMemory()/busyShare))
+		machine, _ := proc.MachineMemory()
+		t.room, t.most = DefaultGCRoom, uint64(min(maxBusyRoom, min(machine, proc.CgroupMemory())/busyShare))
 	}
 	t.cycle = t.last
 	t.mu.Lock()
@@ -135,7 +136,8 @@ func (t *GCTuner) next(heap heapState) int {
 	if t.worker && heap.allocated < startBytes {
 		return minGCPercent
 	}
-	return max(gcPercent(max(t.room, busy), heap.live, heap.scan), affordable)
+	// The runtime applies the percentage to the roots too, which must not multiply the larger headroom.
+	return max(gcPercent(t.room, heap.live, heap.scan), gcPercent(busy, heap.live+heap.roots, 0), affordable)
 }
 
 // busyRoom returns the headroom that would last for a second, at the rate of allocation between two GC cycles. Even a

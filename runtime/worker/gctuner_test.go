@@ -59,6 +59,10 @@ func TestHeadroomFollowsTheRateOfAllocation(t *testing.T) {
 			t.Errorf("%s: %d MiB of headroom, want %d", step.name, got, step.want)
 		}
 	}
+	heap.roots, heap.allocated = heap.live, heap.allocated+maxBusyRoom
+	if got := uint64(tuner.next(heap)) * (heap.live + heap.roots) / 100; got != maxBusyRoom {
+		t.Errorf("with large stacks: %d bytes of headroom", got)
+	}
 }
 
 // scriptedCPU fakes the CPU times. With real ones, GC would always look expensive in a test that does little else.

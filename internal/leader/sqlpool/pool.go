@@ -7,7 +7,10 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"os"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -219,7 +222,12 @@ func Limits(c *conf.Config) (each, total int64) {
 	if key := conf.JobManagerMemoryProcessSize; c.Settings()[key.Key] != "" {
 		total = min(total, int64(key.Get(c))/2)
 	}
-	total = min(total, proc.ContainerMemory()/2)
+	for _, name := range []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"} {
+		text, _ := os.ReadFile(name) // Only a container has one of them.
+		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
+			total = min(total, limit/2)
+		}
+	}
 	const least = 128 << 20 // for planning
 	total = max(total, least)
 	return min(each, total), total

@@ -3,7 +3,6 @@ package proc
 
 import (
 	"fmt"
-	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -70,17 +69,6 @@ func read[T any](pid int, file func(procfs.Proc) (T, error)) (zero T, ok bool) {
 // MachineMemory returns the size of the machine's memory and what is available of it, in bytes.
 func MachineMemory() (total, available int64) {
 	return counter("meminfo", "MemTotal:") << 10, counter("meminfo", "MemAvailable:") << 10
-}
-
-// ContainerMemory returns the memory limit of this process's container in bytes, or a huge number if there is none.
-func ContainerMemory() int64 {
-	for _, name := range []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"} {
-		text, _ := os.ReadFile(name) // Only a container has one of them.
-		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
-			return limit
-		}
-	}
-	return math.MaxInt64
 }
 
 // OOMKills counts the processes that the kernel has killed for lack of memory since it started.

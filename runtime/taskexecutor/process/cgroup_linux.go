@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/flink-go/flink-go/internal/sys/proc"
 )
 
 // cgroups creates a memory cgroup for each worker below this process's own. That needs cgroup v1, or v2 with a
@@ -30,15 +32,11 @@ type cgroup struct {
 	log *slog.Logger
 }
 
-const cgroupRoot = "/sys/fs/cgroup"
-
 // findCgroups returns the first location in which a test cgroup can be created, or nil.
 func findCgroups(log *slog.Logger) *cgroups {
-	b, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil {
-		return nil
-	}
-	for _, p := range candidateDirs(string(b), log) {
+	var err error
+	for _, group := range proc.MemoryCgroups() {
+		p := cgroups{group.Dir, group.V2, log}
 		if err = p.delegate(); err == nil {
 			err = p.try()
 		}
@@ -85,26 +83,6 @@ func (p *cgroups) delegate() error {
 func (g *cgroup) words(file string) []string {
 	b, _ := os.ReadFile(filepath.Join(g.dir, file))
 	return strings.Fields(string(b))
-}
-
-// candidateDirs parses /proc/self/cgroup and returns the possible directories of this process's memory cgroup.
-func candidateDirs(table string, log *slog.Logger) []cgroups {
-	var list []cgroups
-	for line := range strings.Lines(table) {
-		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(parts) != 3 {
-			continue
-		}
-		switch {
-		case parts[0] == "0" && parts[1] == "":
-			list = append(list, cgroups{filepath.Join(cgroupRoot, parts[2]), true, log})
-		case strings.Contains(","+parts[1]+",", ",memory,"):
-			// A container may see its own group as the root.
-			list = append(list, cgroups{filepath.Join(cgroupRoot, "memory", parts[2]), false, log},
-				cgroups{filepath.Join(cgroupRoot, "memory"), false, log})
-		}
-	}
-	return list
 }
 
 // removeStale removes the cgroups of TaskManagers that were killed. It skips recent ones, which may belong to a live
@@ -259,25 +237,6 @@ func MachineMemory() (total int64, container bool) {
 		return 0, false
 	}
 	total = int64(uint64(info.Totalram) * uint64(info.Unit)) //nolint:unconvert // Totalram has 32 bits on machines of 32 bits
-	b, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil {
-		return total, container
-	}
-	for _, p := range candidateDirs(string(b), nil) {
-		file := "memory.limit_in_bytes"
-		if p.v2 {
-			file = "memory.max"
-		}
-		// The limits of the parent cgroups apply too.
-		for dir := p.dir; strings.HasPrefix(dir, cgroupRoot); dir = filepath.Dir(dir) {
-			text, err := os.ReadFile(filepath.Join(dir, file))
-			if err != nil {
-				continue
-			}
-			if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && limit > 0 && limit < total {
-				total, container = limit, true
-			}
-		}
-	}
-	return total, container
+	limit := proc.CgroupMemory()
+	return min(total, limit), limit < total
 }
