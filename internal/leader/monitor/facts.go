@@ -145,15 +145,6 @@ func watermarkOf(v float64) int64 {
 	return int64(v)
 }
 
-// lastCompleted returns when a job's latest checkpoint completed, or 0. Facts has that only while the job runs.
-func (m *Monitor) lastCompleted(ctx context.Context, id core.JobID) int64 {
-	all, err := ReadCheckpoints[core.CheckpointStatistics](ctx, m.cfg.Dispatcher, id, 0)
-	if err != nil || all.Latest.Completed == nil {
-		return 0
-	}
-	return all.Latest.Completed.Trigger + all.Latest.Completed.Duration
-}
-
 // checkpointFacts adds what the latest checkpoint costs, and what the next one waits for.
 func (m *Monitor) checkpointFacts(ctx context.Context, j *scheduler.ArchivedJob, f *explain.Facts) {
 	all, err := ReadCheckpoints[core.CheckpointStatistics](ctx, m.cfg.Dispatcher, j.ID, 0)

@@ -30,7 +30,7 @@ func TestRowsThatAreNotCountedAreNotZero(t *testing.T) {
 	}
 }
 
-// restartingJob is a Dispatcher whose job restarts, and has a checkpoint that completed at 1,020 ms.
+// restartingJob is a Dispatcher whose job restarts, and has a checkpoint of 7 bytes that was current until 5,000 ms.
 type restartingJob struct{ rpc.DispatcherGateway }
 
 func (restartingJob) RequestJob(context.Context, *pb.RequestJobRequest) (*pb.RequestJobResponse, error) {
@@ -42,7 +42,7 @@ func (restartingJob) RequestCheckpoints(
 	context.Context, *pb.RequestCheckpointsRequest,
 ) (*pb.RequestCheckpointsResponse, error) {
 	var all core.CheckpointStatistics
-	all.Latest.Completed = &core.CheckpointStats{Trigger: 1000, Duration: 20}
+	all.Latest.Completed, all.IdleUntil = &core.CheckpointStats{Trigger: 1000, Duration: 20, StateBytes: 7}, 5000
 	statistics, err := json.Marshal(&all)
 	return &pb.RequestCheckpointsResponse{Statistics: statistics}, err
 }
@@ -55,8 +55,8 @@ func TestARestartingJobShowsItsLastCheckpoint(t *testing.T) {
 	m := New(Config{Conf: c, Now: time.Now, Dispatcher: restartingJob{}})
 	var id core.JobID
 	m.Observe(t.Context(), id)
-	if got := m.jobs[id].health.LastCheckpoint; got != 1020 {
-		t.Errorf("the last checkpoint is at %d", got)
+	if got := m.jobs[id].health; got.LastCheckpoint != 5000 || got.StateSize != 7 {
+		t.Errorf("the last checkpoint is at %d, and has %d bytes", got.LastCheckpoint, got.StateSize)
 	}
 }
 
