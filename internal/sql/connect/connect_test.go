@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/connect/connecttest"
@@ -105,6 +106,20 @@ func TestDatagen(t *testing.T) {
 	if len(rows) != 200 || !strings.HasPrefix(rows[199], "+I 198 ") || len(seen) != 3 || !seen["1"] || !seen["2"] ||
 		!seen["NULL"] {
 		t.Errorf("got %d rows, in which n is %v", len(rows), seen)
+	}
+}
+
+func TestDatagenHasValidTimesBefore1970(t *testing.T) {
+	columns := append(slices.Clone(connecttest.IDAndName), connecttest.Column("t", types.Of(types.Time)))
+	rows := connecttest.Read(t,
+		connecttest.Table(columns, "connector=datagen", "number-of-rows=100", "fields.t.max-past=100000 d"), 2)
+	if len(rows) != 100 {
+		t.Errorf("got %d rows", len(rows))
+	}
+	for _, row := range rows {
+		if _, err := time.Parse("+I "+time.TimeOnly, row); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

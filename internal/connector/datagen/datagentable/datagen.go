@@ -185,9 +185,9 @@ func (g *generator) random(prefix string, t types.Type) generate {
 		x := g.Timestamp(&t, r.now.Add(-time.Duration(r.Int64N(int64(maxPast)+1))))
 		switch t.Kind {
 		case types.Date:
-			x.Int /= calendar.Day
+			x.Int = calendar.FloorDiv(x.Int, calendar.Day)
 		case types.Time:
-			x.Int %= calendar.Day
+			x.Int = calendar.FloorMod(x.Int, calendar.Day)
 		default:
 		}
 		return x
