@@ -23,7 +23,7 @@ with workspace() as work:
     build(work, "./examples/nexmark", "./examples/wordcount")
     nexmark = [work / "nexmark", "-events", args.events, "-query"]
     generator = statistics.median(run_job(*nexmark, "generator", "-bare")[0] for _ in range(args.runs))
-    print(f"Median CPU ns per event. Nexmark's generator alone takes {generator:.0f}.")
+    print(f"Median CPU ns per event, or per byte in word count. Nexmark's generator alone takes {generator:.0f}.")
     ratios = {}
     for job in args.jobs:
         command = [work / job, "-input", words() / "words-0.txt"] if job == "wordcount" else [*nexmark, job]
