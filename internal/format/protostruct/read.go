@@ -28,7 +28,8 @@ func (c *Codec) readMessage(m *message, in []byte, p rawmem.Pointer) bool {
 	for len(in) > 0 {
 		tag, n := uint64(in[0]), 1
 		if tag >= 0x80 {
-			if tag, n = protowire.ConsumeVarint(in); n != protowire.SizeVarint(tag) {
+			tag, n = protowire.ConsumeVarint(in)
+			if n != protowire.SizeVarint(tag) {
 				return false
 			}
 		}

@@ -26,7 +26,8 @@ func (m *message) appendTo(dst []byte, p rawmem.Pointer) []byte {
 	}
 	for i := range m.fields {
 		f := &m.fields[i]
-		if dst = f.appendTo(dst, rawmem.Add(p, f.offset)); dst == nil {
+		dst = f.appendTo(dst, rawmem.Add(p, f.offset))
+		if dst == nil {
 			return nil
 		}
 	}
