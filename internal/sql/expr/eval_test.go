@@ -89,6 +89,32 @@ func TestQuirks(t *testing.T) {
 	}
 }
 
+func TestPaddingAgreesWithALoop(t *testing.T) {
+	texts, paddings := []string{"x", "go🚀now"}, []string{".", "ab", "é🚀-"}
+	for n := range 70 {
+		tb := new(table).add(t, text, texts...).add(t, integer, fmt.Sprint(n), fmt.Sprint(n))
+		for _, padding := range paddings {
+			want := map[string][]string{}
+			for _, s := range texts {
+				runes, cycle := []rune(s), []rune(padding)
+				var fill []rune
+				for i := range n - len(runes) {
+					fill = append(fill, cycle[i%len(cycle)])
+				}
+				kept := string(runes[:min(n, len(runes))])
+				want["LPAD"] = append(want["LPAD"], string(fill)+kept)
+				want["RPAD"] = append(want["RPAD"], kept+string(fill))
+			}
+			for name, rows := range want {
+				got, _, err := tb.run(tb.must(t, name+"(a, b, '"+padding+"')"))
+				if err != nil || !slices.Equal(got, rows) {
+					t.Errorf("%s to %d with %q: got %q, %v; want %q", name, n, padding, got, err, rows)
+				}
+			}
+		}
+	}
+}
+
 // Integers have a kernel of their own.
 func TestEpochsOfIntegersAndDecimalsAgree(t *testing.T) {
 	for precision, zeros := range map[string]string{"0": "", "3": "000", "6": "000000"} {

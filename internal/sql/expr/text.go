@@ -295,13 +295,25 @@ func pad(c *call, a []value) value {
 	if c.Name == "RPAD" {
 		buf = append(buf, s...)
 	}
-	for missing, step := n-length(s), length(padding); missing > 0; missing -= step {
-		buf = append(buf, prefix(padding, missing)...)
-	}
+	missing, step := n-length(s), length(padding)
+	buf = append(appendRepeated(buf, padding, int(missing/step)), prefix(padding, missing%step)...)
 	if c.Name == "LPAD" {
 		buf = append(buf, s...)
 	}
 	return c.keep(buf)
+}
+
+// appendRepeated doubles what it has appended, so a short text takes few copies.
+func appendRepeated(dst []byte, s string, count int) []byte {
+	start, size := len(dst), count*len(s)
+	if size == 0 {
+		return dst
+	}
+	dst = append(slices.Grow(dst, size), s...)
+	for done := len(s); done < size; done = len(dst) - start {
+		dst = append(dst, dst[start:start+min(done, size-done)]...)
+	}
+	return dst
 }
 
 func repeat(c *call, a []value) value {
