@@ -26,6 +26,11 @@ func (m *Monitor) Facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.
 	if len(j.Exceptions) > 1 && j.Exceptions[0].Message == j.Exceptions[1].Message {
 		f.FailedBefore = j.Exceptions[1].At
 	}
+	if j.Status == core.JobRestarting { // Its checkpoints explain nothing, but it still has the state of the latest.
+		if all, err := ReadCheckpoints[core.CheckpointStatistics](ctx, m.cfg.Dispatcher, j.ID, 0); err == nil {
+			f.LastCompleted, f.StateBytes = latestCompleted(all)
+		}
+	}
 	if j.Graph == nil || len(j.Graph.Vertices) != len(j.Vertices) || j.Status != core.JobRunning {
 		return f
 	}
@@ -146,6 +151,15 @@ func watermarkOf(v float64) int64 {
 }
 
 // checkpointFacts adds what the latest checkpoint costs, and what the next one waits for.
+// latestCompleted returns the time until which the latest checkpoint is current, and its size.
+func latestCompleted(all *core.CheckpointStatistics) (at, stateBytes int64) {
+	latest := all.Latest.Completed
+	if latest == nil {
+		return 0, 0
+	}
+	return max(latest.Trigger+latest.Duration, all.IdleUntil), latest.StateBytes
+}
+
 func (m *Monitor) checkpointFacts(ctx context.Context, j *scheduler.ArchivedJob, f *explain.Facts) {
 	all, err := ReadCheckpoints[core.CheckpointStatistics](ctx, m.cfg.Dispatcher, j.ID, 0)
 	if err != nil {
@@ -166,10 +180,8 @@ func (m *Monitor) checkpointFacts(ctx context.Context, j *scheduler.ArchivedJob,
 		}
 	}
 	latest := all.Latest.Completed
-	if latest != nil {
-		f.LastCompleted, f.StateBytes = max(latest.Trigger+latest.Duration, all.IdleUntil), latest.StateBytes
-		f.Unchanged = all.IdleSince != 0
-	}
+	f.LastCompleted, f.StateBytes = latestCompleted(all)
+	f.Unchanged = latest != nil && all.IdleSince != 0
 	// A savepoint may fail for reasons of its own, such as a wrong target directory.
 	if bad := all.Latest.Failed; bad != nil && (latest == nil || latest.ID < bad.ID) && bad.Format == "" {
 		f.Checkpoint = &explain.Checkpoint{ID: bad.ID, Trigger: bad.Trigger, Interval: interval, Slowest: nobody, Failed: bad.Failure}

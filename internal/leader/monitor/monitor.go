@@ -196,11 +196,6 @@ func (m *Monitor) Observe(ctx context.Context, id core.JobID) {
 			needed = m.cfg.Observed(j.Graph, facts)
 		}
 		diagnose(&health, explain.Explain(facts))
-		if j.Status == core.JobRestarting { // Facts has the checkpoints only of a job that runs.
-			var before explain.Facts
-			m.checkpointFacts(ctx, j, &before)
-			facts.LastCompleted, facts.StateBytes = before.LastCompleted, before.StateBytes
-		}
 		health.Restarts, health.LastCheckpoint = facts.Restarts, facts.LastCompleted
 		health.Unchanged = facts.Unchanged
 		health.StateSize, health.TableRows = facts.StateBytes, tableRows(facts)

@@ -34,13 +34,14 @@ func TestDiagnosisNamesAStorageThatIsDown(t *testing.T) {
 		} {
 			synctest.Test(t, func(t *testing.T) {
 				var up atomic.Bool
-				m := New(Config{Conf: c, Now: time.Now, Probe: func(ctx context.Context, dir string) error {
+				probe := func(ctx context.Context, dir string) error {
 					if up.Load() || !strings.HasPrefix(dir, scheme) {
 						return nil
 					}
 					outage(ctx)
 					return errors.New("connection reset")
-				}})
+				}
+				m := New(Config{Conf: c, Now: time.Now, Dispatcher: restartingJob{}, Probe: probe})
 				job := &scheduler.ArchivedJob{
 					Status: core.JobRestarting, Graph: &graph.JobGraph{}, Failure: &scheduler.FailureInfo{Message: "lost"},
 				}
