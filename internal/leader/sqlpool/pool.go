@@ -7,10 +7,7 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -218,15 +215,9 @@ func (p *Pool) trim() (ended bool) {
 // Limits returns the Memory and TotalMemory of a configuration. They leave the JobManager half of its container.
 func Limits(c *conf.Config) (each, total int64) {
 	each = int64(conf.SQLGatewayQueryMemory.Get(c))
-	total = 2 * each
+	total = min(2*each, proc.CgroupMemory()/2)
 	if key := conf.JobManagerMemoryProcessSize; c.Settings()[key.Key] != "" {
 		total = min(total, int64(key.Get(c))/2)
-	}
-	for _, name := range []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"} {
-		text, _ := os.ReadFile(name) // Only a container has one of them.
-		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
-			total = min(total, limit/2)
-		}
 	}
 	const least = 128 << 20 // for planning
 	total = max(total, least)
