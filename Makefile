@@ -10,8 +10,8 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 # The checks and the demo use the same flags, so each package is compiled once. Without debug information, and with few
 # GC cycles in the compiler, that takes less CPU time. The analyzers of go vet run once, in lint.
-CHECKS := unit-sql unit-others smoke test-deps programs releases lint typecheck api-check race race-compile \
-  sim sim-unit sim-compile e2e servers setups clusters ui-test fuzz
+CHECKS := unit-compile unit-sql unit-others smoke test-deps programs releases lint typecheck api-check race \
+  race-compile sim sim-unit sim-compile e2e servers setups clusters ui-test fuzz
 CHECK_FLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w -vet=off '-toolexec=env GOGC=400'
 $(CHECKS) demo: export GOFLAGS := $(GOFLAGS) $(CHECK_FLAGS)
 
@@ -74,8 +74,12 @@ PACKAGES_AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 PIPELINE_SIMULATIONS = ^TestSimulatedPipeline
 
 # The tests of test/sql keep only one core busy.
-unit: ## The tests of every package
+unit: unit-compile ## The tests of every package
 	@$(MAKE) --no-print-directory -j 2 unit-sql unit-others
+
+# Two go commands that run at once would each compile the packages that both need.
+unit-compile:
+	go list -test -export ./test/sql >/dev/null
 
 # The short forms of test/sql are for the race detector.
 unit-sql:
