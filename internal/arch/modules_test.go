@@ -45,6 +45,17 @@ func (all importGraph) closure(roots ...string) []string {
 	return slices.Sorted(maps.Keys(seen))
 }
 
+// modulesOf returns those of the required modules that provide the packages.
+func modulesOf(packages, required []string) []string {
+	modules := map[string]bool{}
+	for _, pkg := range packages {
+		if m := folderOf(pkg, required); m != "" {
+			modules[m] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(modules))
+}
+
 // In a job's module, go mod tidy downloads what the tests of its imported packages need. Such tests belong in test/.
 func TestTestsAddNoHeavyModulesToJobs(t *testing.T) {
 	small := []string{
@@ -62,18 +73,20 @@ func TestTestsAddNoHeavyModulesToJobs(t *testing.T) {
 		required = append(required, string(match[1]))
 	}
 	all, reported := readImports(t), map[string]bool{}
+	modulesOfTests := map[string][]string{}
+	for pkg, imports := range all.tests {
+		modulesOfTests[pkg] = modulesOf(all.closure(imports...), required)
+	}
 	forUsers := regexp.MustCompile(`^` + module + `/(api|connectors|formats|runtime/checkpoint/storage/)`)
 	for _, root := range slices.Sorted(maps.Keys(all.code)) {
 		if !forUsers.MatchString(root) || strings.Contains(root, "/internal/") {
 			continue
 		}
-		linked, needed := all.closure(root, module+"/api/job"), map[string]bool{"": true}
+		linked := all.closure(root, module+"/api/job")
+		needed := modulesOf(linked, required)
 		for _, pkg := range linked {
-			needed[folderOf(pkg, required)] = true
-		}
-		for _, pkg := range linked {
-			for _, imported := range all.closure(all.tests[pkg]...) {
-				if m := folderOf(imported, required); !needed[m] && !slices.Contains(small, m) && !reported[pkg+m] {
+			for _, m := range modulesOfTests[pkg] {
+				if !slices.Contains(needed, m) && !slices.Contains(small, m) && !reported[pkg+m] {
 					t.Errorf("the tests of %s add %s to a job that imports %s", pkg, m, root)
 					reported[pkg+m] = true
 				}
