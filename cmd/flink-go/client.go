@@ -44,6 +44,7 @@ func (a *app) address(c *conf.Config) string {
 	}
 	host, hostSet := conf.RestAddress.Lookup(c)
 	port, portSet := conf.RestPort.Lookup(c)
+	portSet = portSet && port != 0 // With 0, the cluster has chosen a free port.
 	configured := cluster.RESTURL(c, net.JoinHostPort(host, strconv.Itoa(port)))
 	if l, err := cluster.FindLocal(c); err == nil {
 		// The others of its JobManagers stand in for the one that is configured.
