@@ -87,10 +87,19 @@ func statementAt(text string, at int) (from, to int) {
 			return to, len(text)
 		}
 		from, to = to, to+len(statement)
-		if at <= to || strings.Trim(text[to:min(at, len(text))], " \t") == "" {
+		if at <= to || strings.Trim(text[to:min(at, len(text))], " \t") == "" || at <= to+len(trailingComment(rest)) {
 			return from, to
 		}
 	}
+}
+
+// trailingComment returns the first line of a text if it has only comments.
+func trailingComment(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	if statement, rest := syntax.Cut(line); statement != "" || rest != "" {
+		return ""
+	}
+	return line
 }
 
 // pick leaves one statement of a script, on its lines.

@@ -25,6 +25,8 @@ func TestAnswerRunsTheStatementAtTheCursor(t *testing.T) {
 	for script, want := range map[string]string{
 		"SELECT a FROM v;|\nSELECT 2 AS b": "a", "SELECT a FROM v; |\nSELECT 2 AS b": "a",
 		"SELECT a FROM v;\n|SELECT 2 AS b": "b", "SELECT a FROM v;\n-- end\n|": "a", "SELECT a FROM v;S|ELECT 2 AS b": "b",
+		"SELECT a FROM v; -- look|\nSELECT 2 AS b": "a", "SELECT a FROM v; /* lo|ok */\r\nSELECT 2 AS b": "a",
+		"SELECT a FROM v; /* next */ SELECT| 2 AS b": "b", "SELECT a FROM v; -- look\n-- next|\nSELECT 2 AS b": "b",
 	} {
 		if a := ask(sqljob.Question{}, views+script); a.Error != "" || a.Columns[0].Name != want || a.Job.Index != 0 ||
 			strings.Contains(a.Job.Shown, "nope") {
