@@ -147,10 +147,18 @@ test("overview: slots, jobs, and the way to a job", async () => {
     await page.context().grantPermissions(["clipboard-read"]);
     await page.getByRole("button", { name: "Copy " + running }).click();
     assert.equal(await page.evaluate(() => navigator.clipboard.readText()), running);
+    await page.getByRole("searchbox").fill(running);
     await jobRow(page, running).getByRole("link").click();
     await page.getByRole("heading", { level: 1, name: "shown <img" }).waitFor();
     await page.goBack();
     await jobRow(page, running).waitFor();
+    assert.equal(await page.getByRole("searchbox").inputValue(), running);
+    await page.getByRole("searchbox").clear();
+
+    const { jobs } = await cluster.get("/jobs/health");
+    const old = jobs.map((h) => ({ ...h, timestamp: 9000, "last-checkpoint": 8877 }));
+    await page.route("**/v1/jobs/health", (route) => route.fulfill({ json: { jobs: old } }));
+    await shows(page, jobRow(page, running), "123 ms", "the checkpoint's age when the job was sampled");
   });
 });
 
@@ -293,6 +301,8 @@ test("vertex: subtasks as REST counts them", async () => {
     await pane(page, "Metrics");
     await page.locator(".charts .key").filter({ hasText: /max [\d.]+/ }).nth(2).waitFor();
     await screenshot(page, "vertex-metrics");
+    const tops = await drawer(page).locator(".tools > label").evaluateAll((all) => all.map((e) => e.offsetTop));
+    assert.ok(Math.abs(tops[0] - tops[1]) < 10, "the filter stands beside the list of metrics");
     await page.getByLabel("Filter metrics").fill("recordsinper");
     await until("only matching metrics are offered", async () => {
       const [, ...offered] = await page.getByLabel("Add a chart").locator("option").allTextContents();
@@ -370,6 +380,17 @@ test("records: a sample of an edge, without what the program masks", async () =>
   });
 });
 
+test("records: numbers are shown as they were sent", async () => {
+  const record = '{"id":9007199254740993,"prices":[1.10,12345678901234567.89,-0,7]}';
+  await visit("records-numbers", path(running), async (page) => {
+    const body = `{"records":[{"from":"a","to":"b","subtask":0,"timestamp":1,"record":${record}}]}`;
+    await page.route(/\/records\?/, (route) => route.fulfill({ body }));
+    await page.getByRole("link", { name: /^Records from Source/ }).press("Enter");
+    await shows(page, drawer(page).getByRole("cell"), record);
+    await page.getByRole("button", { name: "Stop", exact: true }).click();
+  });
+});
+
 test("records: the output of an operator within a chain", async () => {
   const { operators } = await cluster.get(`/jobs/${running}/operators`);
   const sink = operators.find((o) => o.name.startsWith("sink"));
@@ -418,9 +439,23 @@ test("timeline: attempts that have failed stay beside those that came after", as
     }
   });
   await visit("timeline-failed", path(job, "timeline"), async (page) => {
-    await page.getByRole("img", { name: `Timeline of ${former.name}` }).locator("rect.FAILED").first().waitFor();
+    const timeline = page.getByRole("img", { name: `Timeline of ${former.name}` });
+    await timeline.locator("rect.FAILED").first().waitFor();
+    assert.equal(await timeline.locator("rect.FAILED ~ rect:not(.FAILED)").count(), 0, "a bar covers a failure");
   });
   await cluster.cli("cancel", "-m", cluster.url, job);
+});
+
+test("explain: charts give no current value for a job without recent samples", async () => {
+  const sample = (timestamp) => ({ timestamp, "records-in": 7, "records-out": 7, busy: 0, backpressured: 0, lag: null });
+  let age = 0;
+  const history = () => ({ samples: [sample(Date.now() - age - 5000), sample(Date.now() - age)] });
+  await visit("job-stale", path(running), async (page) => {
+    const caption = page.locator("figcaption");
+    await caption.filter({ hasText: /^Records per second\s*in 7/ }).waitFor();
+    age = 120_000;
+    await caption.filter({ hasText: /^Records per second\s*in\s*out\s*$/ }).waitFor();
+  }, { answers: { [path(running, "history")]: history } });
 });
 
 test("timeline: every vertex", async () => {
@@ -564,6 +599,17 @@ test("TaskManagers: a drain begins on the map, says why a job stays, and is undo
   }, { answers });
 });
 
+test("TaskManagers: one that has left says so", async () => {
+  const at = "taskmanagers/" + encodeURIComponent((await cluster.get("/taskmanagers")).taskmanagers[0].id);
+  await visit("taskmanager-left", at, async (page) => {
+    await page.getByRole("button", { name: /^Drain/ }).waitFor();
+    await page.route((url) => url.pathname.startsWith("/v1/" + at), (route) => route.fulfill({ status: 404, json: {} }));
+    await page.getByText("has left the cluster").waitFor();
+    assert.equal(await page.locator("main").getByRole("alert").count(), 1);
+    assert.equal(await page.getByRole("button", { name: /^Drain/ }).count(), 0);
+  }, { expected: ["404"] });
+});
+
 test("TaskManagers: slots, logs, goroutines", async () => {
   await visit("taskmanagers", "taskmanagers", async (page) => {
     const machine = (id) => page.getByRole("region", { name: "TaskManager " + id });
@@ -591,7 +637,7 @@ test("TaskManagers: slots, logs, goroutines", async () => {
   await visit("taskmanager", "taskmanagers/" + encodeURIComponent(busy.id), async (page) => {
     const shown = jobRow(page, running);
     for (const t of worker.tasks) {
-      await shown.getByRole("link", { name: t["vertex-name"] }).waitFor();
+      await shown.getByRole("link").and(page.getByTitle(t["vertex-name"], { exact: true })).waitFor();
     }
     await shows(page, shown, "MiB", "the memory of a worker");
     await page.locator("figcaption").filter({ hasText: /^Resident memory.*TaskManager [\d.]+ MiB.*workers [\d.]+ MiB/ }).waitFor();
@@ -695,6 +741,10 @@ test("logs: a large file has numbers, levels and a search, stays text, and is fo
     appendFileSync(file, line(50_001).slice(60) + line(50_002));
     await inView(50_002);
     assert.deepEqual((await lines.allTextContents()).slice(-3), [50_000, 50_001, 50_002].map((n) => line(n).trim()));
+
+    await lines.last().selectText();
+    await page.getByRole("button", { name: "Follow", exact: true }).click(); // A selection has paused it.
+    await button("Following").waitFor();
 
     const search = page.getByRole("searchbox");
     await search.fill("2345 (");
@@ -933,10 +983,44 @@ test("sql: marks, completion, the plan and a live result whose cells stay text",
     await until("the counts grow", async () => Number(await result.locator("td").nth(1).innerText()) > 100);
     assert.equal(await result.getByRole("cell", { name: markup }).count(), 3);
     const job = (await result.getByRole("link").getAttribute("href")).split("/").pop();
+    const lost = result.getByText("Trying again");
+    const connect = async (online) => {
+      await page.context().setOffline(!online);
+      await lost.waitFor({ state: online ? "hidden" : "visible" });
+    };
+    await connect(false);
+    await connect(true);
+    await result.getByText("3 rows so far").waitFor();
+    await connect(false);
     await page.getByRole("button", { name: "Stop" }).click();
     await result.getByText(/Stopped with \d rows/).waitFor();
+    await page.context().setOffline(false);
     await cluster.inState(job, "CANCELED");
-  }, { expected: ["400"] });
+  }, { expected: ["400", "ERR_INTERNET_DISCONNECTED"] });
+});
+
+test("sql: a double click on Run submits one job, and a further click asks", async () => {
+  const name = "twice";
+  const jobs = async () => (await cluster.get("/jobs/overview")).jobs.filter((j) => j.name === "insert-into_" + name);
+  await visit("sql-twice", "sql", async (page) => {
+    let statements = 0;
+    let release;
+    const clicked = new Promise((resolve) => (release = resolve));
+    await page.route(/\/statements$/, async (route) => (statements++, await clicked, route.continue()));
+    await writeScript(page, `${ticks}CREATE TABLE ${name} (n INT) WITH ('connector' = 'blackhole');
+INSERT INTO ${name} SELECT sensor FROM ticks`);
+    const run = page.getByRole("button", { name: "Run", exact: true });
+    await run.click();
+    await until("the statement is sent", () => statements === 1);
+    await run.click();
+    release();
+    await page.getByText("The job was submitted").waitFor();
+    await run.click();
+    await confirm(page, "Go back");
+    assert.equal(statements, 1);
+  });
+  assert.equal((await jobs()).length, 1);
+  await cluster.cli("cancel", "-m", cluster.url, (await jobs())[0].jid);
 });
 
 test("sql: a job shows its script, and is upgraded after a report on its state", async () => {
@@ -968,7 +1052,14 @@ INSERT INTO totals SELECT sensor, ${aggregates} FROM ticks GROUP BY sensor;`;
     await upgrade.click();
     await page.getByText("The job was upgraded.").waitFor();
     assert.equal((await cluster.get(`/jobs/${job}/script`)).script, edited);
+
+    await page.goto(`${cluster.url}/#/${path(job, "configuration")}`);
+    await page.getByRole("link", { name: "Script", exact: true }).waitFor();
+    await page.getByRole("heading", { name: "Settings of the job" }).waitFor();
+    assert.equal(await page.locator("code.argument").count(), 0);
   }, { expected: ["400"] });
+  await cluster.cli("rescale", "-m", cluster.url, job, "-p", "2");
+  await visit("sql-rescales", path(job, "rescales"), (page) => shows(page, row(page, "grow"), "1 → 2 ticks (source"));
   await cluster.cli("cancel", "-m", cluster.url, job);
 });
 

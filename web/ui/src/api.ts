@@ -36,8 +36,20 @@ async function ask<T>(path: string, init: RequestInit, read: (answer: Response) 
   }
 }
 
+type Parser = (text: string) => unknown;
+
+// parseExactly is for users' data that a page prints with JSON.stringify. A number that JavaScript would round or
+// rewrite, such as a large BIGINT, becomes an object that prints as it was sent.
+export const parseExactly: Parser = (text) =>
+  JSON.parse(text, (_key: string, value: unknown, context?: { source?: string }) =>
+    typeof value === "number" && context?.source && context.source !== String(value)
+      ? (JSON as JSON & { rawJSON(source: string): unknown }).rawJSON(context.source)
+      : value);
+
 // send makes a request and returns its JSON. Errors carry the server's own words.
-export async function send<T>(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
+export async function send<T>(
+  method: string, path: string, body?: unknown, signal?: AbortSignal, parse: Parser = JSON.parse,
+): Promise<T> {
   const form = body instanceof FormData;
   const [answer, text] = await ask(
     path,
@@ -61,7 +73,7 @@ export async function send<T>(method: string, path: string, body?: unknown, sign
     }
     throw new Refused(answer.status, words || answer.statusText);
   }
-  return (text ? JSON.parse(text) : {}) as T;
+  return (text ? parse(text) : {}) as T;
 }
 
 // read returns what a file has from a byte on.
@@ -80,7 +92,7 @@ export interface Seen<T> {
 }
 
 // usePoll asks for a path again and again while the page is visible. A value stays when a later request fails.
-export function usePoll<T>(path: string | null, every = 1500): Seen<T> {
+export function usePoll<T>(path: string | null, every = 1500, parse?: Parser): Seen<T> {
   const [seen, set] = useState<Seen<T> & { path?: string | null }>({ at: 0 });
   useEffect(() => {
     if (path === null) {
@@ -92,7 +104,7 @@ export function usePoll<T>(path: string | null, every = 1500): Seen<T> {
       let pause = every;
       if (!document.hidden) {
         try {
-          const value = await send<T>("GET", path, undefined, stop.signal);
+          const value = await send<T>("GET", path, undefined, stop.signal, parse);
           set({ value, at: Date.now(), path });
         } catch (error) {
           if (stop.signal.aborted) {

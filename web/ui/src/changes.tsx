@@ -1,5 +1,5 @@
 // The rescales, moves and upgrades of a job.
-import { usePoll, type Autoscaling, type Change } from "./api";
+import { usePoll, type Autoscaling, type Change, type Job } from "./api";
 import { bytes, duration, time } from "./format";
 import { Aggregates, Problem, Tile } from "./parts";
 import { Autoscaler } from "./summary";
@@ -24,8 +24,8 @@ export const LatestChange = ({ job, of }: { job: string; of: Change }) => (
 const took = (c: Change) => (c["end-time"] ? c["end-time"] - c["start-time"] : -1);
 
 // Rescales sums up the changes of a job, and lists the latest.
-export function Rescales({ id, autoscaler }: { id: string; autoscaler?: Autoscaling }) {
-  const seen = usePoll<{ changes: Change[]; rescales: number }>(`/jobs/${id}/changes`, 3000);
+export function Rescales({ job, autoscaler }: { job: Job; autoscaler?: Autoscaling }) {
+  const seen = usePoll<{ changes: Change[]; rescales: number }>(`/jobs/${job.jid}/changes`, 3000);
   const all = seen.value?.changes ?? [];
   const having = (outcome: string) => all.filter((c) => c.outcome === outcome).length;
   return (
@@ -42,12 +42,12 @@ export function Rescales({ id, autoscaler }: { id: string; autoscaler?: Autoscal
         </div>
       )}
       {autoscaler && <Autoscaler of={autoscaler} />}
-      {all.length > 0 && <Changes all={all} />}
+      {all.length > 0 && <Changes job={job} all={all} />}
     </>
   );
 }
 
-const Changes = ({ all }: { all: Change[] }) => (
+const Changes = ({ job, all }: { job: Job; all: Change[] }) => (
   <section class="card">
     <h2>Latest changes</h2>
     <div class="scroll" tabIndex={0}>
@@ -69,7 +69,10 @@ const Changes = ({ all }: { all: Change[] }) => (
               <td class="words">
                 {c.vertices.length === 0 && <span class="soft">unchanged</span>}
                 {c.vertices.map((v) => (
-                  <div key={v.id}><span class="unbroken">{v.from || "new"} → {v.to || "gone"}</span> <span class="soft">{v.name}</span></div>
+                  <div key={v.id}>
+                    <span class="unbroken">{v.from || "new"} → {v.to || "gone"}</span>{" "}
+                    <span class="soft">{job.vertices.find(({ id }) => id === v.id)?.name ?? v.name}</span>
+                  </div>
                 ))}
               </td>
               <td class={c.failure ? "words" : ""}>

@@ -44,7 +44,8 @@ export function CheckpointsView({ job, chosen, pane }: { job: Job; chosen?: stri
       {c.waits && <div class="notice">Checkpoints are blocked: {c.waits}</div>}
       {failed && (
         <div class={failed.id > (completed?.id ?? 0) ? "notice bad" : "notice"}>
-          Checkpoint {failed.id} failed at {time(failed.failure_timestamp ?? failed.trigger_timestamp)}: {failed.failure_message}
+          {failed.is_savepoint ? "Savepoint" : "Checkpoint"} {failed.id} failed at{" "}
+          {time(failed.failure_timestamp ?? failed.trigger_timestamp)}: {failed.failure_message}
         </div>
       )}
       {done.length > 0 && (

@@ -5,8 +5,9 @@ import { serverNow, usePoll, type Change, type JobHealth, type Member, type Subt
 import { describe } from "./changes";
 import { DrainBadge, DrainButton, DrainNotice } from "./drain";
 import { bytes, cores, counted, cut, duration, percent } from "./format";
+import { firstOperator } from "./headline";
 import { urgency } from "./jobs";
-import { Health, heat, LoadBar, LoadLegend, Meter, Problem, useFirst } from "./parts";
+import { Health, heat, LoadBar, LoadLegend, Meter, Problem, useFirst, useRemembered } from "./parts";
 
 interface Slot {
   job: string | null;
@@ -56,8 +57,8 @@ export function ClusterPage() {
   const seen = usePoll<{ taskmanagers: Machine[] }>("/slots");
   const members = usePoll<{ members: Member[] }>("/registry/members", 5000).value?.members ?? [];
   const health = new Map(usePoll<{ jobs: JobHealth[] }>("/jobs/health", 5000).value?.jobs.map((h) => [h.jid, h.health]));
-  const [wanted, want] = useState("");
-  const [order, arrange] = useState("");
+  const [wanted, want] = useRemembered("filter cluster", "");
+  const [order, arrange] = useRemembered("sort cluster", "");
   const [said, say]: [Said | undefined, Say] = useState<Said>();
   const [rescaled, rescale] = useState<Tenant & { asking: boolean }>();
   const all = seen.value?.taskmanagers ?? [];
@@ -176,7 +177,7 @@ function SlotView({ of: s, color, dense }: { of: Slot; color?: string; dense: bo
       {s.running === 0 && <span class="soft">reserved; no subtask runs</span>}
       {s.subtasks.map((t) => (
         <a class="subtask" key={t.vertex} href={`#/jobs/${s.job}/vertices/${t.vertex}/subtasks`} title={`${t["vertex-name"]}, subtask ${t.subtask}`}>
-          <span>{t["vertex-name"].replace(/^Source: (Source )?/, "").split(" -> ")[0]}</span>
+          <span>{firstOperator(t["vertex-name"])}</span>
           <span class="soft">{t.subtask}</span>
           <LoadBar of={{ busy: t.busy, back: t.backpressured }} />
         </a>

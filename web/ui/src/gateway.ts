@@ -1,5 +1,5 @@
 // What the SQL page knows of the SQL gateway.
-import { address, send } from "./api";
+import { address, Refused, send } from "./api";
 
 export interface Checked {
   marks: { position: number; severity: "error" | "warning"; message: string }[];
@@ -67,6 +67,30 @@ class Rows {
 
 const pause = (milliseconds: number) => new Promise((over) => window.setTimeout(over, milliseconds));
 
+const retryDelay = 1000; // milliseconds
+
+// closeSession cancels a session's query. It tries again while the connection is lost, because the query holds slots.
+async function closeSession(session: string) {
+  while (!(await fetch(address(session), { method: "DELETE", keepalive: true }).catch(() => undefined))) {
+    await pause(retryDelay);
+  }
+}
+
+// fetchPage outlasts a lost connection. The gateway repeats its latest page, so no row is lost or doubled.
+async function fetchPage(path: string, signal: AbortSignal, lost: (error: Error) => void): Promise<Page> {
+  for (;;) {
+    try {
+      return await send<Page>("GET", path, undefined, signal);
+    } catch (error) {
+      if (signal.aborted || error instanceof Refused) {
+        throw error;
+      }
+      lost(error as Error);
+      await pause(retryDelay);
+    }
+  }
+}
+
 // execute runs the statement at a position of a script, in a session of its own, and reports whether its result is complete.
 export async function execute(
   statement: { statement: string; position: number; explain: boolean },
@@ -74,22 +98,25 @@ export async function execute(
   show: (result: Result) => void,
 ): Promise<boolean> {
   const session = "/sessions/" + (await send<{ sessionHandle: string }>("POST", "/sessions", {})).sessionHandle;
-  // Closing the session cancels its query. If that fails, it expires.
-  const close = () => void fetch(address(session), { method: "DELETE", keepalive: true }).catch(() => {});
+  const close = () => void closeSession(session);
   window.addEventListener("pagehide", close);
   try {
     const { operationHandle } = await send<{ operationHandle: string }>("POST", session + "/statements", statement, signal);
     const all = new Rows();
     let waiting: string | undefined;
+    let result: Result | undefined;
+    const lost = (error: Error) => result && show({ ...result, notes: [error.message + " Trying again …"] });
     for (let token = 0; ; ) {
-      const page = await send<Page>("GET", `${session}/operations/${operationHandle}/result/${token}?rowFormat=PLAIN_TEXT`, undefined, signal);
+      const path = `${session}/operations/${operationHandle}/result/${token}?rowFormat=PLAIN_TEXT`;
+      const page = await fetchPage(path, signal, lost);
       if (page.results) {
         token++;
         page.results.data.forEach((change) => all.apply(change.kind, change.fields));
         const rows = all.current();
         waiting = rows.length > 0 || page.resultType === "EOS" ? undefined : (page.waiting ?? waiting);
         const notes = page.isQueryResult || page.jobID ? [...(page.warnings ?? []), ...(waiting ? [waiting] : [])] : [];
-        show({ columns: page.results.columns, rows, query: page.isQueryResult ?? false, job: page.jobID, notes });
+        result = { columns: page.results.columns, rows, query: page.isQueryResult ?? false, job: page.jobID, notes };
+        show(result);
         if (page.resultType === "EOS" || rows.length > maxRows) {
           return page.resultType === "EOS";
         }

@@ -25,6 +25,18 @@ export function skew(all: SubtaskLoad[]): number {
 // These causes of slowness are at a vertex that does not limit the job's rate.
 const symptoms = ["growing-lag", "checkpoint-io", "small-buffers"];
 
+const ruler = document.createElement("canvas").getContext("2d")!;
+ruler.font = "600 13px system-ui, sans-serif"; // that of text.name in style.css
+
+// fit cuts a title to the room before the parallelism.
+function fit(title: string): string {
+  let most = 30; // characters
+  while (ruler.measureText(cut(title, most)).width > width - 52) {
+    most--;
+  }
+  return cut(title, most);
+}
+
 // Name writes the name of a vertex on two lines: its first operator, and what follows.
 function Name({ text, headline }: { text: string; headline?: Headline }) {
   const [first = "", ...rest] = text.split(" -> ");
@@ -34,8 +46,7 @@ function Name({ text, headline }: { text: string; headline?: Headline }) {
   const [title, steps] = headline?.steps ? [headline.title, headline.steps] : [first.slice(0, end), [first.slice(end), ...rest].join(" → ")];
   return (
     <svg width={width - 8} height={44}>
-      {/* Wide letters are clipped before they reach the parallelism. */}
-      <svg width={width - 40} height={44}><text class="name" x={12} y={23}>{cut(title, most)}</text></svg>
+      <text class="name" x={12} y={23}>{fit(title)}</text>
       <text class="soft" x={12} y={39}>{cut(steps.trim(), 32)}</text>
     </svg>
   );

@@ -41,3 +41,6 @@ export function withHeadlines(job: Job): Job {
   const name = (h?: Headline) => h && h.title + (h.steps && ` (${h.steps})`);
   return { ...job, vertices: job.vertices.map((v) => ({ ...v, name: name(all.get(v.id)) ?? v.name })) };
 }
+
+// firstOperator names a vertex where its job's plan is not at hand.
+export const firstOperator = (name: string) => name.replace(/^Source: (Source )?/, "").split(" -> ")[0]!;

@@ -1,6 +1,6 @@
 // Looks into tasks and processes while they run: where they spend their time and memory, and what they send.
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { send, usePoll, type Job, type Worker } from "./api";
+import { parseExactly, send, usePoll, type Job, type Worker } from "./api";
 import { bytes, count, duration, percent, time } from "./format";
 import { ended } from "./jobs";
 import { finder, Problem, save, SubtaskChoice, Unbroken } from "./parts";
@@ -218,11 +218,13 @@ interface Tapped {
   to: string;
   subtask: number;
   timestamp: number;
-  "event-time"?: number;
+  "event-time"?: unknown; // a number, which may be too large for JavaScript
   record: unknown;
 }
 
 const kept = 50;
+
+const eventTime = ({ "event-time": at }: Tapped) => (at === undefined ? "–" : time(Number(JSON.stringify(at))));
 
 // Records shows a sample of what passes the edges of a vertex, or one edge, as long as it is watched.
 export function Records({ job, vertex, to }: { job: Job; vertex: string; to?: string }) {
@@ -230,7 +232,9 @@ export function Records({ job, vertex, to }: { job: Job; vertex: string; to?: st
   const [operator, pick] = useState("");
   const operators = usePoll<{ operators: { id: string; name: string; vertex: string }[] }>(to ? null : `/jobs/${job.jid}/operators`, 60000).value?.operators;
   const over = ended(job.state);
-  const seen = usePoll<{ records: Tapped[] }>(watching && !over ? `/jobs/${job.jid}/vertices/${vertex}/records?limit=20&wait=2s${to ? "&to=" + to : operator && "&operator=" + operator}` : null, 200);
+  const which = to ? "&to=" + to : operator && "&operator=" + operator;
+  const path = `/jobs/${job.jid}/vertices/${vertex}/records?limit=20&wait=2s${which}`;
+  const seen = usePoll<{ records: Tapped[] }>(watching && !over ? path : null, 200, parseExactly);
   const all = useRef<Tapped[]>([]);
   const last = useRef(0);
   if (seen.value && seen.at !== last.current) {
@@ -273,7 +277,7 @@ export function Records({ job, vertex, to }: { job: Job; vertex: string; to?: st
                   <td class="one">{time(r.timestamp).slice(11)}</td>
                   <td class="n">{count(r.subtask)}</td>
                   {several && <td class="wrap">{`${name(r.from)} to ${name(r.to)}`}</td>}
-                  <td class="one">{r["event-time"] === undefined ? "–" : time(r["event-time"])}</td>
+                  <td class="one">{eventTime(r)}</td>
                   <td class="wrap"><code><Unbroken text={JSON.stringify(r.record) ?? ""} /></code></td>
                 </tr>
               ))}

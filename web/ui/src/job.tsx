@@ -97,12 +97,12 @@ export function JobPage({ id, tab, item, pane }: { id: string; tab: string; item
       )}
       {tab === "script" && script && <ScriptView id={id} script={script} running={running} />}
       {tab === "timeline" && <Timeline job={j} />}
-      {tab === "rescales" && <Rescales id={id} autoscaler={why?.autoscaler} />}
+      {tab === "rescales" && <Rescales job={j} autoscaler={why?.autoscaler} />}
       {tab === "exceptions" && <Exceptions id={id} />}
       {tab === "logs" && <JobLogs id={id} />}
       {tab === "checkpoints" && <CheckpointsView job={j} chosen={item} pane={pane} />}
       {tab === "accumulators" && <JobAccumulators id={id} running={running} />}
-      {tab === "configuration" && <Configuration id={id} running={running} />}
+      {tab === "configuration" && <Configuration id={id} running={running} isSQL={!!script} />}
       {tab === "versions" && <VersionsView id={id} running={running} />}
     </>
   );
@@ -141,7 +141,7 @@ function Cause({ job }: { job: Job }) {
       <b>{firstLine(e).slice(0, 1000)}</b>
       <div>
         {vertex && <><a href={`#/jobs/${job.jid}/vertices/${vertex.id}/subtasks`}>{e.taskName}</a> · </>}
-        <a href={`#/jobs/${job.jid}/exceptions`}>Stack trace</a> · <a href={`#/jobs/${job.jid}/logs`}>Worker output</a>
+        <a href={`#/jobs/${job.jid}/exceptions`}>Full error</a> · <a href={`#/jobs/${job.jid}/logs`}>Worker output</a>
       </div>
     </div>
   );
@@ -219,7 +219,8 @@ interface Program {
   withheldKeys: string[] | null;
 }
 
-function Configuration({ id, running }: { id: string; running: boolean }) {
+// Configuration leaves out the arguments of a SQL job, which only name a temporary file of its client.
+function Configuration({ id, running, isSQL }: { id: string; running: boolean; isSQL: boolean }) {
   const seen = usePoll<unknown>(`/jobs/${id}/config`, 10000);
   const program = usePoll<Program>(running ? `/jobs/${id}/program` : null, 10000);
   const p = program.value;
@@ -229,7 +230,7 @@ function Configuration({ id, running }: { id: string; running: boolean }) {
     <>
       <Problem of={seen.error} />
       {program.error && <p class="soft">Arguments and settings are not shown: {program.error.message}</p>}
-      {p && (
+      {p && !isSQL && (
         <>
           <h2>Arguments</h2>
           {p.programArgsList?.length ? (
@@ -237,6 +238,10 @@ function Configuration({ id, running }: { id: string; running: boolean }) {
           ) : (
             <p class="soft">None.</p>
           )}
+        </>
+      )}
+      {p && (
+        <>
           <h2>Settings of the job</h2>
           {Object.keys(settings).length > 0 ? <Settings of={settings} /> : <p class="soft">None.</p>}
           <h2>Execution</h2>

@@ -1,9 +1,8 @@
 // Overview and lists of jobs.
-import { useState } from "preact/hooks";
-import { serverNow, usePoll, type JobHealth, type JobLine, type Member, type Overview } from "./api";
+import { usePoll, type JobHealth, type JobLine, type Member, type Overview } from "./api";
 import { Application } from "./application";
 import { count, counted, duration, localTimes, time } from "./format";
-import { Health, ID, Problem, State, Tasks, Tile, useFirst, useSort } from "./parts";
+import { Health, ID, Problem, State, Tasks, Tile, useFirst, useRemembered, useSort } from "./parts";
 
 export const ended = (state: string) => ["FINISHED", "CANCELED", "FAILED"].includes(state);
 
@@ -20,6 +19,10 @@ const Diagnosis = ({ job, of }: { job: JobLine; of?: JobHealth }) => (
 // urgency lists the kinds of health in the order in which they need attention.
 export const urgency = ["failing", "stalled", "dropping", "slow", "unknown", "starting", "idle", "healthy"];
 
+// The age is that at the time of the sample, because later checkpoints are not known.
+const checkpointAge = (of?: JobHealth) =>
+  of?.["last-checkpoint"] ? Math.max(of.timestamp - of["last-checkpoint"], 0) : undefined;
+
 const Figures = ({ of }: { of?: JobHealth }) => (
   <>
     <td class="n wide">{of ? count(of["records-in"]) : "–"}</td>
@@ -28,7 +31,7 @@ const Figures = ({ of }: { of?: JobHealth }) => (
       {of && of["pending-records"] > 0 && <div>{counted(of["pending-records"], "record")}</div>}
     </td>
     <td class="n wide">{of?.restarts ?? "–"}</td>
-    <td class="n wide">{of?.["last-checkpoint"] ? duration(Math.max(serverNow() - of["last-checkpoint"], 0)) : "–"}</td>
+    <td class="n wide">{duration(checkpointAge(of) ?? -1)}</td>
   </>
 );
 
@@ -38,7 +41,7 @@ function JobTable({ jobs, none, health }: { jobs: JobLine[]; none: string; healt
   const { sorted, head } = useSort([...jobs].sort((a, b) => rank(a) - rank(b)), {
     Name: (j) => j.name, State: (j) => j.state, Health: rank, Started: (j) => j["start-time"], Ended: (j) => j["end-time"],
     Duration: (j) => j.duration, "Records/s": (j) => of(j)?.["records-in"] ?? -1, Lag: (j) => of(j)?.lag ?? -1,
-    Restarts: (j) => of(j)?.restarts ?? -1, "Checkpoint age": (j) => -(of(j)?.["last-checkpoint"] ?? 0),
+    Restarts: (j) => of(j)?.restarts ?? -1, "Checkpoint age": (j) => checkpointAge(of(j)) ?? Infinity,
   }, { table: health ? "running" : "completed" });
   const [shown, more] = useFirst(sorted, 50);
   if (jobs.length === 0) {
@@ -84,8 +87,8 @@ export function OverviewPage() {
   const members = usePoll<{ members: Member[] }>("/registry/members", 5000).value?.members; // none where there is no registry
   const health = new Map(usePoll<{ jobs: JobHealth[] }>("/jobs/health", 3000).value?.jobs.map((h) => [h.jid, h]));
   const o = overview.value;
-  const [wanted, want] = useState("");
-  const [only, restrict] = useState(""); // a kind of health
+  const [wanted, want] = useRemembered("filter jobs", "");
+  const [only, restrict] = useRemembered("filter health", ""); // a kind of health
   const all = (jobs.value?.jobs ?? []).filter((j) => (j.name + " " + j.jid).toLowerCase().includes(wanted.toLowerCase()));
   const running = all.filter((j) => !ended(j.state));
   const having = (kind: string) => running.filter((j) => health.get(j.jid)?.health === kind);

@@ -2,7 +2,7 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { address, read, send, usePoll } from "./api";
 import { bytes } from "./format";
-import { Problem, save } from "./parts";
+import { Problem, save, useRemembered } from "./parts";
 import { lineOf, Viewer, type Line } from "./viewer";
 
 type Add = (lines: Line[]) => void;
@@ -49,7 +49,7 @@ interface Page {
 const jobTail = 200_000; // bytes of each file
 
 export function JobLogs({ id }: { id: string }) {
-  const [stream, choose] = useState("");
+  const [stream, choose] = useRemembered("stream " + id, "");
   const [missing, miss] = useState<string[]>([]);
   const { lines, error } = useLines(50_000, (add, stop) => {
     let [cursor, n] = ["", 0];

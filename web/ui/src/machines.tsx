@@ -1,9 +1,10 @@
 // TaskManagers and the JobManager.
 import { useState } from "preact/hooks";
 import { Outcome, type Said } from "./actions";
-import { usePoll, type Member, type Registry, type TaskManager, type Usage, type Worker } from "./api";
+import { Refused, usePoll, type Member, type Registry, type TaskManager, type Usage, type Worker } from "./api";
 import { DrainBadge, DrainButton, DrainNotice } from "./drain";
-import { bytes, cores, count, counted } from "./format";
+import { bytes, cores, count, counted, time } from "./format";
+import { firstOperator } from "./headline";
 import { Profiler } from "./inspect";
 import { Logs, Threads } from "./logs";
 import { Gauges, processGauges } from "./metrics";
@@ -35,6 +36,16 @@ export function TaskManagerPage({ id, tab, file }: { id: string; tab: string; fi
   const path = "/taskmanagers/" + encodeURIComponent(id);
   const seen = usePoll<TaskManager>(path);
   const [said, say] = useState<Said>();
+  if (seen.value && seen.error instanceof Refused && seen.error.status === 404) {
+    return (
+      <>
+        <h1>TaskManager {id}</h1>
+        <div class="notice bad" role="alert">
+          This TaskManager has left the <a href="#/taskmanagers">cluster</a>. It was last seen at {time(seen.at)}.
+        </div>
+      </>
+    );
+  }
   return (
     <>
       <div class="row headline">
@@ -128,7 +139,10 @@ function Subtasks({ of }: { of: Worker }) {
     <>
       {[...byVertex].map(([vertex, tasks]) => (
         <div key={vertex}>
-          <a href={`#/jobs/${of.job}/vertices/${vertex}`}>{tasks[0]!["vertex-name"]}</a> {tasks.map((t) => t.subtask).join(", ")}
+          <a href={`#/jobs/${of.job}/vertices/${vertex}`} title={tasks[0]!["vertex-name"]}>
+            {firstOperator(tasks[0]!["vertex-name"])}
+          </a>{" "}
+          {tasks.map((t) => t.subtask).join(", ")}
         </div>
       ))}
     </>

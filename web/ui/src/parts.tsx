@@ -329,7 +329,7 @@ export function Chart({ title, names, colors = palette, data, format }: { title:
           const stroke = style.getPropertyValue(colors[i % colors.length]!).trim();
           return { label, stroke, fill: names.length === 1 ? stroke + "1a" : undefined, width: 1.5, points: { show: (p: uPlot) => p.data[0].length < 12 } };
         })],
-        axes: [{ ...axis, size: 30, space: 80, incrs: [1, 5, 10, 30, 60, 300, 600, 1800, 3600, 21600, 86400], values: clock }, { ...axis, size: 64, incrs: format === bytes ? binary : undefined, values: (_: uPlot, v: number[]) => v.map(format) }],
+        axes: [{ ...axis, size: 30, space: 80, incrs: [1, 5, 10, 30, 60, 120, 300, 600, 1800, 3600, 21600, 86400], values: clock }, { ...axis, size: 64, incrs: format === bytes ? binary : undefined, values: (_: uPlot, v: number[]) => v.map(format) }],
       },
       data as uPlot.AlignedData,
       at.current!,

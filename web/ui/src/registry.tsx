@@ -1,12 +1,12 @@
 // The registry: who leads, how far each member is, and what is kept.
-import { usePoll, type Entry, type Member, type Registry } from "./api";
+import { parseExactly, usePoll, type Entry, type Member, type Registry } from "./api";
 import { bytes, count, counted } from "./format";
 import { Problem, Tile } from "./parts";
 
 export function RegistryView() {
   const state = usePoll<Registry>("/registry");
   const members = usePoll<{ members: Member[] }>("/registry/members");
-  const entries = usePoll<{ entries: Entry[]; more: boolean }>("/registry/entries?limit=200", 3000);
+  const entries = usePoll<{ entries: Entry[]; more: boolean }>("/registry/entries?limit=200", 3000, parseExactly);
   const r = state.value;
   const all = members.value?.members ?? [];
   const voters = all.filter((m) => m.voter);

@@ -1,6 +1,7 @@
 // The SQL page: an editor, the tables of its script, and the result or plan of a statement. For a job, also its upgrade.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { operate, send, usePoll, type Features } from "./api";
+import { Dialog } from "./dialog";
 import type { Editor } from "./editor";
 import { execute, maxRows, type Checked, type Result } from "./gateway";
 import { Problem, Unbroken } from "./parts";
@@ -37,11 +38,14 @@ export function SQLPage({ job }: { job: string }) {
 }
 
 interface Run {
+  statement: string; // the script, and the cursor's place in it
   explain: boolean;
   state: "running" | "complete" | "stopped" | "too large" | "failed";
   result?: Result;
   error?: Error;
 }
+
+const statementOf = (e: Editor) => e.cursor() + " " + e.text();
 
 function Workbench({ job, initial }: { job: string; initial: string }) {
   const host = useRef<HTMLDivElement>(null);
@@ -50,22 +54,38 @@ function Workbench({ job, initial }: { job: string; initial: string }) {
   const [checked, setChecked] = useState<Checked & { text: string }>();
   const [problem, fail] = useState<Error>();
   const [run, setRun] = useState<Run>();
+  const [confirming, confirm] = useState(false);
   const current = useRef<AbortController>();
+  const latest = useRef(run); // for the editor's keys, whose handler outlives this drawing
+  latest.current = run;
 
   const start = (e: Editor, explain: boolean) => {
     current.current?.abort();
     const own = (current.current = new AbortController());
     const update = (change: Partial<Run>) => current.current === own && setRun((was) => ({ ...was!, ...change }));
-    setRun({ explain, state: "running" });
+    setRun({ statement: statementOf(e), explain, state: "running" });
     execute({ statement: e.text(), position: e.cursor(), explain }, own.signal, (result) => update({ result })).then(
       (complete) => update({ state: complete ? "complete" : "too large" }),
       (error: Error) => update(own.signal.aborted ? { state: "stopped" } : { state: "failed", error }),
     );
   };
 
+  // An INSERT goes on when its run is aborted, so a double click would start two jobs that write the same rows.
+  const runOnce = (e: Editor) => {
+    const was = latest.current?.statement === statementOf(e) && !latest.current.explain ? latest.current : undefined;
+    if (was?.result?.job && !was.result.query) {
+      confirm(true);
+    } else if (was?.state !== "running" || was.result) {
+      start(e, false);
+    }
+  };
+
   useEffect(() => {
     const loaded = import("./editor").then(({ createEditor }) => {
-      const e: Editor = createEditor(host.current ?? document.createElement("div"), initial, { change: () => setText(e.text()), run: () => start(e, !!job) });
+      const e: Editor = createEditor(host.current ?? document.createElement("div"), initial, {
+        change: () => setText(e.text()),
+        run: () => (job ? start(e, true) : runOnce(e)),
+      });
       setEditor(e);
       e.moveTo(initial.length);
       return e;
@@ -105,7 +125,7 @@ function Workbench({ job, initial }: { job: string; initial: string }) {
           <div ref={host} class="editor" />
           <div class="row">
             {/* To run the script of a job would start a second one that writes to the same tables. */}
-            {!job && <button class="main" disabled={!ready} onClick={() => start(editor!, false)}>Run</button>}
+            {!job && <button class="main" disabled={!ready} onClick={() => runOnce(editor!)}>Run</button>}
             <button disabled={!ready} onClick={() => start(editor!, true)}>Show plan</button>
             {!job && <button disabled={run?.state !== "running"} onClick={() => current.current?.abort()}>Stop</button>}
             {!job && <span class="soft">Ctrl+Enter runs the statement at the cursor, with the definitions above it.</span>}
@@ -119,6 +139,11 @@ function Workbench({ job, initial }: { job: string; initial: string }) {
         </div>
         <Tables of={checked?.tables ?? []} />
       </div>
+      {confirming && (
+        <Dialog title="Run again" verb="Submit again" onYes={() => start(editor!, false)} onClose={() => confirm(false)}>
+          <p>This statement has already submitted a job. Another one would write to the same tables.</p>
+        </Dialog>
+      )}
       {job && <Upgrade key={text} job={job} script={text} />}
       {run && <Outcome of={run} />}
     </>

@@ -4,7 +4,7 @@ import { send, usePoll, type Overview, type PlanNode } from "./api";
 import { Ask } from "./dialog";
 import { counted, time } from "./format";
 import { Plan } from "./graph";
-import { Problem } from "./parts";
+import { Problem, useRemembered } from "./parts";
 
 interface Program {
   id: string;
@@ -28,7 +28,7 @@ export function SubmitPage() {
   const file = useRef<HTMLInputElement>(null);
   const [error, fail] = useState<Error>();
   const [busy, setBusy] = useState(false);
-  const [chosen, choose] = useState<string>();
+  const [chosen, choose] = useRemembered("program", "");
   const upload = () => {
     const f = file.current?.files?.[0];
     if (!f) {
@@ -57,7 +57,7 @@ export function SubmitPage() {
           <div class="row">
             <h2 style={{ flex: 1, margin: 0 }}>{p.name}</h2>
             <span class="soft">{time(p.uploaded)}</span>
-            <button aria-expanded={chosen === p.id} onClick={() => choose(chosen === p.id ? undefined : p.id)}>{chosen === p.id ? "Hide options" : "Options"}</button>
+            <button aria-expanded={chosen === p.id} onClick={() => choose(chosen === p.id ? "" : p.id)}>{chosen === p.id ? "Hide options" : "Options"}</button>
             <Ask verb="Delete" of={p.name} danger onYes={() => void send("DELETE", "/jars/" + encodeURIComponent(p.id)).catch(fail)}>
               The binary is removed from this list. Jobs that were started from it keep running.
             </Ask>
@@ -75,10 +75,10 @@ export function SubmitPage() {
 }
 
 function Run({ id }: { id: string }) {
-  const [args, setArgs] = useState("");
-  const [parallelism, setParallelism] = useState("");
-  const [savepoint, setSavepoint] = useState("");
-  const [settings, setSettings] = useState("");
+  const [args, setArgs] = useRemembered("args " + id, "");
+  const [parallelism, setParallelism] = useRemembered("parallelism " + id, "");
+  const [savepoint, setSavepoint] = useRemembered("savepoint " + id, "");
+  const [settings, setSettings] = useRemembered("settings " + id, "");
   const [lenient, setLenient] = useState(false);
   const [plan, setPlan] = useState<PlanNode[]>();
   const [error, fail] = useState<Error>();

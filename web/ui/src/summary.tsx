@@ -1,15 +1,18 @@
 // What a running job's page shows beside its graph: charts, topics and the autoscaler.
-import { usePoll, type Autoscaling, type Sample, type Topic } from "./api";
+import { serverNow, usePoll, type Autoscaling, type Sample, type Topic } from "./api";
 import { count, duration, percent, time } from "./format";
 import { Chart, Problem } from "./parts";
+
+const staleAge = 30_000; // milliseconds; a job has no samples while none of its subtasks runs
 
 // History charts the samples that the JobManager has kept of a job or vertex, so the charts are filled from the start.
 export function History({ at }: { at: string }) {
   const seen = usePoll<{ samples: Sample[] }>(at + "/history", 2500);
   const samples = seen.value?.samples ?? [];
+  const gap = serverNow() - (samples.at(-1)?.timestamp ?? Infinity) > staleAge ? [serverNow()] : [];
   const series = (...keys: (keyof Sample)[]) => [
-    samples.map((s) => s.timestamp / 1000),
-    ...keys.map((key) => samples.map((s) => s[key])),
+    [...samples.map((s) => s.timestamp), ...gap].map((ms) => ms / 1000),
+    ...keys.map((key) => [...samples.map((s) => s[key]), ...gap.map(() => null)]),
   ];
   if (samples.length === 0) {
     return seen.value ? <p class="empty">Charts appear when subtasks have run for a few seconds.</p> : <Problem of={seen.error} />;

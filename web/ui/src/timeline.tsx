@@ -41,6 +41,15 @@ function VertexTimes({ job, vertex, name, begin, end, changes }: { job: Job; ver
   const all = times?.subtasks ?? [];
   const subtasks = all.reduce((n, s) => Math.max(n, s.subtask + 1), 0);
   const rows = Math.min(subtasks, 64);
+  const drawn = all.filter((s) => s.subtask < rows);
+  const box = (n: number, state: string, from: number, width: number, words: string) => {
+    const { subtask, attempt } = drawn[n]!;
+    return (
+      <rect key={n + state} class={state} x={x(from) + "%"} y={subtask * line + 2} width={width + "%"} height={line - 4}>
+        <title>{`subtask ${subtask}, attempt ${attempt}: ${words}`}</title>
+      </rect>
+    );
+  };
   return (
     <section ref={at}>
       <h2>{name}</h2>
@@ -57,22 +66,17 @@ function VertexTimes({ job, vertex, name, begin, end, changes }: { job: Job; ver
         {Array.from({ length: rows }, (_, i) => (
           <text key={"row" + i} x={-8} y={i * line + 14} text-anchor="end">Subtask {i}</text>
         ))}
-        {all.filter((s) => s.subtask < rows).map((s, n) => {
+        {drawn.map((s, n) => {
           const steps = order.map((state) => [state, s.timestamps[state] ?? 0] as const).filter(([, t]) => t > 0);
-          const over = ends.map((state) => [state, s.timestamps[state] ?? 0] as const).find(([, t]) => t > 0);
-          const box = (state: string, from: number, width: number, words: string) => (
-            <rect key={[n, state].join()} class={state} x={x(from) + "%"} y={s.subtask * line + 2} width={width + "%"} height={line - 4}>
-              <title>{`subtask ${s.subtask}, attempt ${s.attempt}: ${words}`}</title>
-            </rect>
-          );
-          return [
-            ...steps.map(([state, from], k) => {
-              const to = steps[k + 1]?.[1] ?? over?.[1] ?? end;
-              return box(state, from, Math.max(x(to) - x(from), 0.1), `${state} for ${duration(to - from)}, since ${time(from)}`);
-            }),
-            over?.[0] === "FAILED" && box("FAILED", over[1], 0.4, `FAILED at ${time(over[1])}`),
-          ];
+          const over = ends.map((state) => s.timestamps[state] ?? 0).find((t) => t > 0);
+          return steps.map(([state, from], k) => {
+            const to = steps[k + 1]?.[1] ?? over ?? end;
+            const words = `${state} for ${duration(to - from)}, since ${time(from)}`;
+            return box(n, state, from, Math.max(x(to) - x(from), 0.1), words);
+          });
         })}
+        {/* Failures come last, or the next attempt would cover them. */}
+        {drawn.map(({ timestamps: { FAILED: t = 0 } }, n) => t > 0 && box(n, "FAILED", t, 0.4, `FAILED at ${time(t)}`))}
         {changes.filter((c) => c["start-time"] >= begin).map((c) => {
           const from = x(c["stop-time"] || c["start-time"]);
           return (
@@ -92,7 +96,7 @@ function VertexTimes({ job, vertex, name, begin, end, changes }: { job: Job; ver
               <tr><th class="n">Subtask</th><th class="n">Attempt</th>{[...order, ...ends].map((state) => <th key={state}>{state}</th>)}</tr>
             </thead>
             <tbody>
-              {all.filter((s) => s.subtask < rows).map((s, n) => (
+              {drawn.map((s, n) => (
                 <tr key={n}>
                   <td class="n">{s.subtask}</td>
                   <td class="n">{s.attempt}</td>

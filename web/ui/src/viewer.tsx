@@ -2,7 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { counted, cut } from "./format";
-import { finder } from "./parts";
+import { finder, useRemembered } from "./parts";
 
 export interface Line {
   id: number; // grows from line to line
@@ -37,11 +37,12 @@ function indexOf(lines: Line[], id: number): number {
   return i < 0 ? lines.length : i;
 }
 
-// Viewer follows the end of a log until the reader scrolls or searches. Another text is shown from its start.
+// Viewer follows the end of a log until the reader scrolls, selects or searches. Other text begins at its top.
 export function Viewer({ lines, log, children }: { lines?: Line[]; log?: boolean; children: ComponentChildren }) {
-  const [wanted, want] = useState("");
-  const [only, narrow] = useState(false);
-  const [least, choose] = useState(-1);
+  const page = location.hash.replace(/\/logs\/.*/, "/logs"); // The files of a daemon share their filters.
+  const [wanted, want] = useRemembered("search " + page, "");
+  const [only, narrow] = useRemembered("only " + page, false);
+  const [least, choose] = useRemembered("level " + page, -1);
   const [place, go] = useState(log ? undefined : start);
   const [current, point] = useState<number>(); // the ID of the match at which the reader is
   const box = useRef<HTMLPreElement>(null);
@@ -67,6 +68,23 @@ export function Viewer({ lines, log, children }: { lines?: Line[]; log?: boolean
     box.current!.scrollTop = row ? row.offsetTop - place.y : box.current!.scrollHeight;
     placed.current = box.current!.scrollTop;
   }, [place, place ? shown[first]?.id : shown, !place && width, least, only && wanted]);
+  const stay = () => {
+    const top = box.current!.scrollTop;
+    const i = rows().findIndex((row) => row.offsetTop + row.offsetHeight > top);
+    if (i >= 0) {
+      go({ id: shown[first + i]!.id, y: rows()[i]!.offsetTop - top });
+    }
+  };
+  useLayoutEffect(() => {
+    const selected = () => {
+      const selection = getSelection();
+      if (!place && selection && !selection.isCollapsed && box.current!.contains(selection.anchorNode)) {
+        stay();
+      }
+    };
+    document.addEventListener("selectionchange", selected);
+    return () => document.removeEventListener("selectionchange", selected);
+  });
   const scrolled = ({ currentTarget: p }: { currentTarget: HTMLElement }) => {
     if (Math.abs(p.scrollTop - placed.current) < 1) {
       return;
@@ -76,10 +94,10 @@ export function Viewer({ lines, log, children }: { lines?: Line[]; log?: boolean
     if (log && below < 8 && end === shown.length) {
       go(undefined);
     } else if (!place || (p.scrollTop < 500 && first > 0) || (below < 500 && end < shown.length)) {
-      const i = rows().findIndex((row) => row.offsetTop + row.offsetHeight > p.scrollTop);
-      go({ id: shown[first + i]!.id, y: rows()[i]!.offsetTop - p.scrollTop });
+      stay();
     }
   };
+  const follow = () => (getSelection()?.removeAllRanges(), go(undefined));
   const visit = (l?: Line) => (point(l?.id), l && go({ id: l.id, y: box.current!.clientHeight / 3 }));
   const at = matches.findIndex((l) => l.id === current);
   const step = (by: number) => visit(matches.at(at < 0 ? Math.min(by, 0) : (at + by) % matches.length));
@@ -105,7 +123,7 @@ export function Viewer({ lines, log, children }: { lines?: Line[]; log?: boolean
         <span class="soft found" aria-live="polite">{wanted && `${at < 0 ? "" : `${at + 1} of `}${counted(matches.length, "matching line")}`}</span>
         <span class="row">
           <button onClick={() => go({ ...start })}>Top</button>
-          {log && <button aria-disabled={!place} onClick={() => go(undefined)}>{place ? "Follow" : "Following"}</button>}
+          {log && <button aria-disabled={!place} onClick={follow}>{place ? "Follow" : "Following"}</button>}
         </span>
       </div>
       <pre class="lines" tabIndex={0} ref={box} onScroll={scrolled} onKeyDown={ends} style={{ "--margin": (shown[end - 1]?.label.length ?? 0) + 2 + "ch" }}>
