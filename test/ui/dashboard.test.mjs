@@ -447,7 +447,8 @@ test("timeline: attempts that have failed stay beside those that came after", as
 });
 
 test("explain: charts give no current value for a job without recent samples", async () => {
-  const sample = (timestamp) => ({ timestamp, "records-in": 7, "records-out": 7, busy: 0, backpressured: 0, lag: null });
+  const values = { "records-in": 7, "records-out": 7, busy: 0, backpressured: 0, lag: null };
+  const sample = (timestamp) => ({ timestamp, ...values });
   let age = 0;
   const history = () => ({ samples: [sample(Date.now() - age - 5000), sample(Date.now() - age)] });
   await visit("job-stale", path(running), async (page) => {
@@ -603,7 +604,8 @@ test("TaskManagers: one that has left says so", async () => {
   const at = "taskmanagers/" + encodeURIComponent((await cluster.get("/taskmanagers")).taskmanagers[0].id);
   await visit("taskmanager-left", at, async (page) => {
     await page.getByRole("button", { name: /^Drain/ }).waitFor();
-    await page.route((url) => url.pathname.startsWith("/v1/" + at), (route) => route.fulfill({ status: 404, json: {} }));
+    const isIts = (url) => url.pathname.startsWith("/v1/" + at);
+    await page.route(isIts, (route) => route.fulfill({ status: 404, json: {} }));
     await page.getByText("has left the cluster").waitFor();
     assert.equal(await page.locator("main").getByRole("alert").count(), 1);
     assert.equal(await page.getByRole("button", { name: /^Drain/ }).count(), 0);

@@ -140,7 +140,7 @@ function Workbench({ job, initial }: { job: string; initial: string }) {
         <Tables of={checked?.tables ?? []} />
       </div>
       {confirming && (
-        <Dialog title="Run again" verb="Submit again" onYes={() => start(editor!, false)} onClose={() => confirm(false)}>
+        <Dialog title="Run again" verb="Submit" onYes={() => start(editor!, false)} onClose={() => confirm(false)}>
           <p>This statement has already submitted a job. Another one would write to the same tables.</p>
         </Dialog>
       )}

@@ -96,7 +96,10 @@ function Run({ id }: { id: string }) {
     send<T>("POST", `/jars/${encodeURIComponent(id)}/${what}`, body()).then(then, fail).finally(() => setBusy(false));
   };
   const show = () => post<{ plan: { nodes: PlanNode[] } }>("plan", (r) => setPlan(r.plan.nodes));
-  const run = () => post<{ jobid: string }>("run", (r) => (location.hash = "#/jobs/" + r.jobid));
+  const run = () => post<{ jobid: string }>("run", (r) => {
+    setSavepoint(""); // The next job must not go back to it by accident.
+    location.hash = "#/jobs/" + r.jobid;
+  });
   return (
     <>
       <label>

@@ -44,8 +44,9 @@ function VertexTimes({ job, vertex, name, begin, end, changes }: { job: Job; ver
   const drawn = all.filter((s) => s.subtask < rows);
   const box = (n: number, state: string, from: number, width: number, words: string) => {
     const { subtask, attempt } = drawn[n]!;
+    const y = subtask * line + 2;
     return (
-      <rect key={n + state} class={state} x={x(from) + "%"} y={subtask * line + 2} width={width + "%"} height={line - 4}>
+      <rect key={n + state} class={state} x={x(from) + "%"} y={y} width={width + "%"} height={line - 4}>
         <title>{`subtask ${subtask}, attempt ${attempt}: ${words}`}</title>
       </rect>
     );
