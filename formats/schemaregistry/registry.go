@@ -204,6 +204,11 @@ func (c *Client) Register(ctx context.Context, subject string, schema sr.Schema)
 	found, err := c.call(ctx, fmt.Sprintf("register a schema under subject %q", subject),
 		func(ctx context.Context, api *sr.Client) (sr.SubjectSchema, error) {
 			id, err := api.RegisterSchema(c.comparing(ctx), subject, schema, -1, -1)
+			// Apicurio refuses those who lose the race to create a subject, as parallel subtasks do. The second answer
+			// is about the schema itself.
+			if response, ok := errors.AsType[*sr.ResponseError](err); ok && response.StatusCode == http.StatusConflict {
+				id, err = api.RegisterSchema(c.comparing(ctx), subject, schema, -1, -1)
+			}
 			return sr.SubjectSchema{ID: id}, err
 		})
 	return found.ID, err
