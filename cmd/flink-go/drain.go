@@ -52,12 +52,8 @@ TaskManager is empty, and prints why a job stays. Name it by its ID, a unique pr
 				return err
 			}
 			defer client.Close()
-			all, err := client.TaskManagers(c.Context())
-			if err != nil {
-				return err
-			}
 			var o drainOutcome
-			if o.TaskManager, err = findTaskManager(all, args[0]); err != nil {
+			if o.TaskManager, err = a.awaitTaskManager(c.Context(), client.TaskManagers, args[0]); err != nil {
 				return err
 			}
 			change, done := client.Drain, "Draining TaskManager %s."
@@ -83,7 +79,34 @@ TaskManager is empty, and prints why a job stays. Name it by its ID, a unique pr
 	return c
 }
 
-// findTaskManager finds a TaskManager by its ID, or else by its host or address, or else by a prefix of its ID.
+// awaitTaskManager is findTaskManager with time for the TaskManager to register, as it must after a change of leader.
+func (a *app) awaitTaskManager(
+	ctx context.Context, list func(context.Context) ([]rest.TaskManager, error), text string,
+) (core.ResourceID, error) {
+	var deadline time.Time
+	for {
+		all, err := list(ctx)
+		if err != nil {
+			return "", err
+		}
+		id, err := findTaskManager(all, text)
+		switch {
+		case id != "" || err != nil:
+			return id, err
+		case deadline.IsZero():
+			deadline = time.Now().Add(drainGrace)
+			a.say("No TaskManager matches %q. Waiting up to %v for it to register.", text, drainGrace)
+		case time.Now().After(deadline):
+			return "", usage("No TaskManager has the ID, prefix or host %q. flink-go list --taskmanagers shows them.", text)
+		}
+		if err := retry.Sleep(ctx, drainPoll); err != nil {
+			return "", err
+		}
+	}
+}
+
+// findTaskManager finds a TaskManager by its ID, or else by its host or address, or else by a prefix of its ID. It
+// returns "" if there is none.
 func findTaskManager(all []rest.TaskManager, text string) (core.ResourceID, error) {
 	var byHost, byPrefix []string
 	for _, tm := range all {
@@ -103,7 +126,7 @@ func findTaskManager(all []rest.TaskManager, text string) (core.ResourceID, erro
 	}
 	switch len(found) {
 	case 0:
-		return "", usage("No TaskManager has the ID, prefix or host %q. flink-go list --taskmanagers shows them.", text)
+		return "", nil
 	case 1:
 		return core.ResourceID(found[0]), nil
 	}

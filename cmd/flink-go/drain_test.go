@@ -1,8 +1,12 @@
 package main
 
 import (
+	"context"
+	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
 )
@@ -14,10 +18,28 @@ func TestFindTaskManager(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"a": "a", "node-1:2": "a2", "node-2": "node-2:1-f", "node-20": "node-20:1-e", "::1": "node-20:1-e",
-		"node-1": "matches 2", "node-": "matches 2", "b": "No TaskManager",
+		"node-1": "matches 2", "node-": "matches 2",
 	} {
 		if id, err := findTaskManager(all, text); string(id) != want && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %q, %v, want %s", text, id, err, want)
 		}
 	}
+}
+
+func TestDrainWaitsForATaskManagerToRegister(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, registered := &app{out: io.Discard, err: io.Discard}, time.Now().Add(drainGrace/2)
+		list := func(context.Context) ([]rest.TaskManager, error) {
+			if time.Now().Before(registered) {
+				return nil, nil
+			}
+			return []rest.TaskManager{{ID: "a", Path: "node-1:1/x"}}, nil
+		}
+		if id, err := a.awaitTaskManager(t.Context(), list, "node-1"); id != "a" || err != nil {
+			t.Errorf("one that registers late: %q, %v", id, err)
+		}
+		if _, err := a.awaitTaskManager(t.Context(), list, "b"); err == nil || !strings.Contains(err.Error(), "has the ID") {
+			t.Errorf("one that does not exist: %v", err)
+		}
+	})
 }
