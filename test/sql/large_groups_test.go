@@ -153,6 +153,10 @@ func TestDistinctValuesOutgrowTheMemory(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			p, tables, rows := newLargeGroups(t, manyVisits/2, c.updates)
+			if testing.Short() { // With the race detector, Pebble checks its invariants, and each spilled value is slow.
+				kept := len(rows) * 7 / 10 // the first two phases, and a tenth of the last
+				p.input["visits"], rows = p.input["visits"][:kept], rows[:kept]
+			}
 			p.settings["table.exec.state.ttl"] = c.ttl
 			script := tables + "INSERT INTO bag " + c.query +
 				" HAVING COUNT(DISTINCT RPAD(CAST(v AS STRING), 2500, '.')) FILTER (WHERE k > 0 AND MOD(v, 4) = 0) >= 0"
