@@ -150,7 +150,6 @@ func watermarkOf(v float64) int64 {
 	return int64(v)
 }
 
-// checkpointFacts adds what the latest checkpoint costs, and what the next one waits for.
 // latestCompleted returns the time until which the latest checkpoint is current, and its size.
 func latestCompleted(all *core.CheckpointStatistics) (at, stateBytes int64) {
 	latest := all.Latest.Completed
@@ -160,6 +159,7 @@ func latestCompleted(all *core.CheckpointStatistics) (at, stateBytes int64) {
 	return max(latest.Trigger+latest.Duration, all.IdleUntil), latest.StateBytes
 }
 
+// checkpointFacts adds what the latest checkpoint costs, and what the next one waits for.
 func (m *Monitor) checkpointFacts(ctx context.Context, j *scheduler.ArchivedJob, f *explain.Facts) {
 	all, err := ReadCheckpoints[core.CheckpointStatistics](ctx, m.cfg.Dispatcher, j.ID, 0)
 	if err != nil {
