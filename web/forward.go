@@ -27,6 +27,8 @@ type Leader struct {
 	Member string // the leader's member ID
 	Here   bool   // this JobManager is the leader
 	URL    string // the leader's REST address, unless Here
+	// Since is when this JobManager began to lead, if Here.
+	Since time.Time
 	// Over is closed when the leader changes.
 	Over <-chan struct{}
 }

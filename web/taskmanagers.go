@@ -7,10 +7,18 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/sys/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
+)
+
+const (
+	// registrationTime is how long TaskManagers may take to register with a new leader.
+	registrationTime = 5 * time.Second
+	registrationPoll = 50 * time.Millisecond
 )
 
 // registered returns all registered TaskManagers, sorted by ID.
@@ -24,18 +32,42 @@ func (s *Server) registered(ctx context.Context) ([]*pb.TaskManagerInfo, error) 
 	return all, nil
 }
 
+// taskManagerInfo finds the TaskManager of a request. A new leader waits for it, because clients take 404 for its end.
 func (s *Server) taskManagerInfo(ctx context.Context, q *query) (*pb.TaskManagerInfo, error) {
 	id := q.params["taskmanagerid"]
-	all, err := s.registered(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, tm := range all {
-		if tm.GetResourceId() == id {
-			return tm, nil
+	for {
+		all, err := s.registered(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, tm := range all {
+			if tm.GetResourceId() == id {
+				return tm, nil
+			}
+		}
+		if registering, err := s.awaitsRegistrations(ctx); err != nil {
+			return nil, err
+		} else if !registering {
+			return nil, status(http.StatusNotFound, "Could not find TaskExecutor with id %s.", show(id))
+		}
+		if err := retry.Sleep(ctx, registrationPoll); err != nil {
+			return nil, err
 		}
 	}
-	return nil, status(http.StatusNotFound, "Could not find TaskExecutor with id %s.", show(id))
+}
+
+// awaitsRegistrations reports whether TaskManagers of the previous leader may not have found this one yet.
+func (s *Server) awaitsRegistrations(ctx context.Context) (bool, error) {
+	if s.cfg.Leader == nil {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, registrationPoll)
+	defer cancel()
+	leader, err := s.cfg.Leader(ctx)
+	if err != nil || !leader.Here {
+		return false, status(http.StatusServiceUnavailable, "This JobManager no longer leads. Repeat the request.")
+	}
+	return s.now().Sub(leader.Since) < registrationTime, nil
 }
 
 func (s *Server) taskManagers(ctx context.Context, _ *query) (any, error) {

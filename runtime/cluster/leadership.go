@@ -24,6 +24,7 @@ type leadership struct {
 
 	mu         sync.Mutex
 	control    *control           // nil unless this JobManager is the leader
+	since      time.Time          // when control was set
 	leader     *pb.RegistryLeader // as reported by the registry; epoch 0 means no leader
 	endWithJob bool
 	failed     error         // why the last session failed to start
@@ -46,7 +47,7 @@ func (l *leadership) Lead(ctx context.Context, leader *pb.RegistryLeader) error 
 		l.signal()
 		return err
 	}
-	l.control, l.leader = ctl, leader
+	l.control, l.since, l.leader = ctl, time.Now(), leader
 	if l.endWithJob {
 		ctl.dispatcher.EndWithJob()
 	}
@@ -147,11 +148,11 @@ func (l *leadership) awaitFirstSession(ctx context.Context) error {
 func (l *leadership) await(ctx context.Context, why func() string) (web.Leader, error) {
 	for {
 		l.mu.Lock()
-		ctl, leader, changed := l.control, l.leader, l.changed
+		ctl, since, leader, changed := l.control, l.since, l.leader, l.changed
 		l.mu.Unlock()
 		switch {
 		case ctl != nil:
-			return web.Leader{Member: l.self, Here: true, Over: changed}, nil
+			return web.Leader{Member: l.self, Here: true, Since: since, Over: changed}, nil
 		case leader.GetEpoch() != 0 && leader.GetMember() != l.self:
 			return web.Leader{Member: leader.GetMember(), URL: leader.GetRestAddress(), Over: changed}, nil
 		}
