@@ -44,12 +44,15 @@ func (a *app) address(c *conf.Config) string {
 	}
 	host, hostSet := conf.RestAddress.Lookup(c)
 	port, portSet := conf.RestPort.Lookup(c)
-	portSet = portSet && port != 0 // With 0, the cluster has chosen a free port.
 	configured := cluster.RESTURL(c, net.JoinHostPort(host, strconv.Itoa(port)))
 	if l, err := cluster.FindLocal(c); err == nil {
 		// The others of its JobManagers stand in for the one that is configured.
 		numeric := strings.Replace(configured, "//localhost:", "//127.0.0.1:", 1)
-		if !hostSet && !portSet || slices.Contains(strings.Split(l.REST(), ","), numeric) {
+		isConfigured := func(at string) bool {
+			// With the port 0, the cluster has chosen a free one.
+			return at == numeric || port == 0 && strings.HasPrefix(at, strings.TrimSuffix(numeric, "0"))
+		}
+		if !hostSet && (!portSet || port == 0) || slices.ContainsFunc(strings.Split(l.REST(), ","), isConfigured) {
 			return l.REST()
 		}
 	}
