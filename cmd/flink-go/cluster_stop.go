@@ -101,11 +101,16 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 	}
 	var ended stopped
 	var ending *cluster.Local // a cluster that was told to shut down, and may exit before it is signaled
-	if l, err := cluster.FindLocal(c); err == nil && l.JobManagersRun() > 0 {
-		if ended, err = a.endJobs(ctx, c, l.REST(), savepoint, target); err != nil {
+	var running string
+	found, err := cluster.FindLocal(c)
+	if err == nil {
+		running = runningDaemons(found)
+	}
+	if err == nil && found.JobManagersRun() > 0 {
+		if ended, err = a.endJobs(ctx, c, found.REST(), savepoint, target); err != nil {
 			return err
 		}
-		ending = a.endForGood(ctx, c, l)
+		ending = a.endForGood(ctx, c, found)
 	} else if err == nil && savepoint {
 		return errors.New("no JobManager is running to take savepoints: run cluster start first, or omit --savepoint")
 	}
@@ -129,7 +134,7 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 	case gone:
 		a.say("The cluster had ended already; its files are removed.")
 	default:
-		a.say("Stopped %s and %s.", counted(len(l.TaskManagers), "TaskManager"), jobManagersText(l))
+		a.say("Stopped %s.", running)
 	}
 	a.printEnded(ended)
 	if l != nil && l.Kept != "" {
@@ -341,11 +346,13 @@ func shellQuote(word string) string {
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-func jobManagersText(l *cluster.Local) string {
-	if len(l.JobManagers) == 1 {
-		return fmt.Sprintf("the JobManager (pid %d)", l.JobManagers[0].PID)
+// runningDaemons names the processes of a cluster that are alive.
+func runningDaemons(l *cluster.Local) string {
+	jobManagers := counted(l.JobManagersRun(), "JobManager")
+	if len(l.JobManagers) == 1 && l.JobManagers[0].Runs() {
+		jobManagers = fmt.Sprintf("the JobManager (pid %d)", l.JobManagers[0].PID)
 	}
-	return fmt.Sprintf("%d JobManagers", len(l.JobManagers))
+	return counted(l.Running(), "TaskManager") + " and " + jobManagers
 }
 
 // settingsOf returns a function that compares a setting of the JobManager with a value.
