@@ -254,6 +254,9 @@ test("TaskManagers: 500 jobs are listed by urgency, and found on the map", async
     await shows(page, page.locator(".machine h2").first(), "tm3");
     await page.getByRole("searchbox").fill("job 432");
     await page.getByRole("region", { name: "TaskManager tm4" }).getByRole("link", { name: /^work/ }).waitFor();
+    await page.reload();
+    assert.equal(await page.getByRole("searchbox").inputValue(), "job 432");
+    assert.equal(await page.getByLabel("Order of TaskManagers").inputValue(), "Most available slots");
   }, { answers });
 });
 
@@ -283,6 +286,19 @@ test("vertex: subtasks as REST counts them", async () => {
     for (const [name, received] of Object.entries({ Minimum: 9, Median: 25, Maximum: 100 })) {
       await row(page, name).getByRole("cell", { name: new RegExp(`^${received} [\\d.]+ \\w*B$`) }).waitFor();
     }
+    let seconds = 0;
+    const loaded = (busy, subtask) => ({
+      ...of.subtasks[0], subtask, attempt: 7, "taskmanager-id": "tm" + subtask, endpoint: "host" + subtask,
+      metrics: {
+        ...of.subtasks[0].metrics, "read-records": busy * seconds, "accumulated-backpressured-time": 0,
+        "accumulated-busy-time": busy * seconds, "accumulated-idle-time": (1000 - busy) * seconds,
+      },
+    });
+    const next = (route) => (seconds++, route.fulfill({ json: { subtasks: [900, 100].map(loaded) } }));
+    await page.route((url) => url.pathname.endsWith(v.id), next);
+    const outlier = drawer(page).locator(".notice");
+    await shows(page, outlier, "host0 are 90 % busy with 900 records/s each, the others 10 % with 100. The data is");
+    await screenshot(page, "vertex-outlier");
     await pane(page, "Backpressure");
     await shows(page, drawer(page).getByRole("row"), async () => (await cluster.get(`/jobs/${running}/vertices/${v.id}/backpressure`)).subtasks[0].backpressureLevel);
     await drawer(page).locator("th[aria-sort=descending]", { hasText: "Busy" }).waitFor();
@@ -324,7 +340,8 @@ test("source: accumulators of the vertex, and no watermarks of an input that it 
   const job = await cluster.get("/jobs/" + running);
   const v = job.vertices.find((x) => x.name.startsWith("Source"));
   await visit("source", path(running, "vertices", v.id, "accumulators"), async (page) => {
-    await row(page, "seen <img").first().waitFor();
+    await row(page, "seen <img").getByText(/^from \d+ \(subtask [01]\) to \d+ \(subtask [01]\)$/).waitFor();
+    await screenshot(page, "source-extremes");
     const subtasks = ["first", "second"].map((value) => ({ "user-accumulators": [{ name: "own", type: "Text", value }] }));
     await page.route(/subtasks\/accumulators$/, (route) => route.fulfill({ json: { subtasks } }));
     await page.getByRole("combobox", { name: /^Subtask/ }).selectOption("1");
@@ -367,6 +384,14 @@ test("flame graph: taken at once, read with the keyboard", async () => {
     const both = await all.first().getAttribute("aria-label");
     await page.getByRole("combobox", { name: /^Subtask/ }).selectOption("1");
     await profile("one subtask has less time than both", async () => (await all.count()) > 0 && (await all.first().getAttribute("aria-label")) !== both);
+    const node = (name, value, ...children) => ({ name, value, children });
+    const parse = (line) => node("main.parse:" + line, 30, node("runtime.mallocgc:1", 20));
+    const data = node("root", 100, node("main.a:1", 70, parse(5)), node("main.b:1", 30, parse(6)));
+    await page.route(/flamegraph/, (route) => route.fulfill({ json: { data, endTimestamp: 1 } }));
+    await page.getByRole("combobox", { name: /^Type/ }).selectOption("on_cpu");
+    await shows(page, drawer(page).getByRole("row").nth(1), "main.parse\t60 ms, 60 %");
+    await page.getByRole("button", { name: "main.parse" }).press("Enter");
+    await until("both calls are marked", async () => (await page.locator(".flames .match").count()) === 2);
   });
 });
 
@@ -381,8 +406,13 @@ test("records: a sample of an edge, without what the program masks", async () =>
 });
 
 test("records: numbers are shown as they were sent", async () => {
-  const record = '{"id":9007199254740993,"prices":[1.10,12345678901234567.89,-0,7]}';
+  const record = '{"id":9007199254740993,"prices":[1.10,12345678901234567.89,-0,7,1e+400],"2":"n1 \\"3\\\\"}';
   await visit("records-numbers", path(running), async (page) => {
+    await page.evaluate(() => { // as in an older browser
+      const { parse } = JSON;
+      JSON.parse = (text, revive) => parse(text, revive && ((key, value) => revive(key, value)));
+      delete JSON.rawJSON;
+    });
     const body = `{"records":[{"from":"a","to":"b","subtask":0,"timestamp":1,"record":${record}}]}`;
     await page.route(/\/records\?/, (route) => route.fulfill({ body }));
     await page.getByRole("link", { name: /^Records from Source/ }).press("Enter");
@@ -531,6 +561,9 @@ test("checkpoints: history as REST tells it, and one by subtask", async () => {
     await drawer(page).getByRole("rowheader", { name: "Median" }).first().waitFor();
     await page.getByText("Summary").click();
     await row(page, "p99.9").waitFor();
+    const latest = { ...before.latest, failed: { ...done, is_savepoint: true, failure_message: "no space" } };
+    await page.route(/\/checkpoints$/, (route) => route.fulfill({ json: { ...before, latest } }));
+    await shows(page, page.locator(".notice").filter({ hasText: "no space" }), `Savepoint ${done.id} failed at`);
   });
 });
 
@@ -563,11 +596,17 @@ test("overview: an application says why its job does not match its configuration
   }, { answers });
 });
 
-test("explain: times are in the browser's zone", async () => {
-  const told = await cluster.get(`/jobs/${running}/explain`);
-  const answers = { [path(running, "explain")]: () => ({ ...told, sentence: "It waits since 2026-01-02 20:00:00 UTC." }) };
+test("explain: times are in the browser's zone, and a start is told in plain words that fit the table", async () => {
+  const [{ id: vertex }] = (await cluster.get("/jobs/" + running)).vertices;
+  const silent = { vertex, subtask: 0, metric: "reportTime", value: 0, since: 1 };
+  let told = { ...silent, health: "unknown", cause: "unknown", sentence: "It waits since 2026-01-02 20:00:00 UTC." };
+  const answers = { [path(running, "explain")]: () => told };
   await visit("time-zone", path(running), async (page) => {
-    await shows(page, page.locator(".causes"), "It waits since 2026-01-03 01:30:00.");
+    const causes = page.locator(".causes");
+    assert.equal(await causes.innerText(), "It waits since 2026-01-03 01:30:00. Subtask 0");
+    told = { ...silent, health: "starting", cause: "starting", sentence: "4 of 4 subtasks do not run yet." };
+    await page.reload();
+    assert.match(await causes.innerText(), /^The subtasks have just started\. .* reported metrics\.$/);
   }, { answers, timezoneId: "Asia/Kolkata" });
 });
 
@@ -643,11 +682,17 @@ test("TaskManagers: slots, logs, goroutines", async () => {
     }
     await shows(page, shown, "MiB", "the memory of a worker");
     await page.locator("figcaption").filter({ hasText: /^Resident memory.*TaskManager [\d.]+ MiB.*workers [\d.]+ MiB/ }).waitFor();
+    await page.locator(".meter").filter({ hasText: /^Memory with workers [\d.]+ MiB of [\d.]+ [MG]iB/ }).waitFor();
+    await shown.getByRole("button", { name: "Who holds it" }).press("Enter");
+    const holders = page.getByRole("region", { name: "Holders of memory" }).getByRole("row");
+    await shows(page, holders, async () => (await cluster.get(`/jobs/${running}/explain`)).memory[0].holder);
   });
   await visit("taskmanager-logs", `taskmanagers/${encodeURIComponent(busy.id)}/logs`, async (page) => {
     assert.match(await (await fetch(`${cluster.url}/v1/taskmanagers/${encodeURIComponent(busy.id)}/stdout`)).text(), /opened <img/);
     await shows(page, page.locator("pre"), "level=INFO"); // the daemon's own log is open
     const output = page.getByRole("option", { name: new RegExp(`worker-${running}-\\d+.out`) }).first();
+    await page.locator('optgroup[label^="shown <img"][label$="(RUNNING)"]').filter({ hasText: running })
+      .filter({ hasText: /B, written \d{4}-/ }).waitFor({ state: "attached" });
     await page.getByRole("combobox", { name: "File" }).selectOption(await output.getAttribute("value"));
     await shows(page, page.locator("pre"), "opened <img src=x");
   });
@@ -674,6 +719,10 @@ test("JobManager: configuration, environment, logs, goroutines, also of one that
     for (const { key, value } of (await cluster.get("/jobmanager/config")).slice(0, 20)) {
       await shows(page, row(page, key), value.split("\n")[0]);
     }
+    await page.getByLabel(/^Only what differs on \S+ or /).press("Space");
+    await row(page, "env.log.level").waitFor({ state: "detached" });
+    assert.equal(await row(page, "high-availability.raft.id").getByText(/^(\S+): \1$/).count(), 2);
+    await screenshot(page, "jobmanager-differences");
     const leader = await until("a leader", async () => (await cluster.get("/registry")).leader);
     const follower = cluster.jobManagers.find((m) => m.id !== leader.member);
     const members = page.getByRole("navigation", { name: "Members" });
@@ -718,6 +767,13 @@ test("logs: a file that begins anew is read from its beginning", async () => {
     await shows(page, page.locator("pre"), "the old file");
     writeFileSync(file, "the new file\n");
     await shows(page, page.locator("pre"), "was rotated ---\nthe new file");
+    await page.getByRole("searchbox").fill("new");
+    await page.getByLabel("Only matches").check();
+    await page.getByLabel("Level").selectOption({ index: 2 });
+    await page.reload();
+    assert.equal(await page.getByRole("searchbox").inputValue(), "new");
+    assert.ok(await page.getByLabel("Only matches").isChecked());
+    assert.equal(await page.getByLabel("Level").evaluate((e) => e.selectedIndex), 2);
   });
 });
 
@@ -909,6 +965,9 @@ test("submit: upload, plan, run, savepoint, stop", async () => {
     await page.getByText(/invalid value "1 \\"0\\"" for flag -rate/).waitFor(); // as one argument
     await page.getByLabel("Program arguments").fill("-rate 100");
     await page.getByLabel("Configuration").fill("execution.checkpointing.interval: 2 s\n\n");
+    await page.reload();
+    assert.equal(await page.getByLabel("Program arguments").inputValue(), "-rate 100");
+    assert.match(await page.getByLabel("Configuration").inputValue(), /interval: 2 s/);
     await page.getByRole("button", { name: "Show plan" }).click();
     await page.getByRole("group", { name: "Plan" }).locator(".node").filter({ hasText: "counts <img" }).waitFor();
     await page.getByText(/the job takes at least 2 slots, and the cluster has \d free/).waitFor();
@@ -992,16 +1051,20 @@ test("sql: marks, completion, the plan and a live result whose cells stay text",
     };
     await connect(false);
     await connect(true);
+    const statuses = [503, 504];
+    await page.route(/\/result\//, (route) => route.fulfill({ status: statuses.shift() }), { times: 2 });
+    await until("a proxy's errors are outlasted", () => statuses.length === 0);
+    await lost.waitFor({ state: "hidden" });
     await result.getByText("3 rows so far").waitFor();
     await connect(false);
     await page.getByRole("button", { name: "Stop" }).click();
     await result.getByText(/Stopped with \d rows/).waitFor();
     await page.context().setOffline(false);
     await cluster.inState(job, "CANCELED");
-  }, { expected: ["400", "ERR_INTERNET_DISCONNECTED"] });
+  }, { expected: ["400", "504", "ERR_INTERNET_DISCONNECTED"] });
 });
 
-test("sql: a double click on Run submits one job, and a further click asks", async () => {
+test("sql: a double click on Run submits one job, a further click asks, and an outage repeats nothing", async () => {
   const name = "twice";
   const jobs = async () => (await cluster.get("/jobs/overview")).jobs.filter((j) => j.name === "insert-into_" + name);
   await visit("sql-twice", "sql", async (page) => {
@@ -1017,10 +1080,36 @@ INSERT INTO ${name} SELECT sensor FROM ticks`);
     await run.click();
     release();
     await page.getByText("The job was submitted").waitFor();
-    await run.click();
-    await confirm(page, "Go back");
+    const asks = async (words) => {
+      await run.click();
+      await dialog(page).getByText(`This statement ${words} already submitted a job`).waitFor();
+      await confirm(page, "Go back");
+    };
+    await asks("has");
+    await page.getByRole("textbox", { name: "Script" }).press("ArrowLeft");
+    await asks("has");
+    await page.reload();
+    await asks("has");
+    await writeScript(page, `SELECT ';';\ninsert into ${name} /* ; */ SELECT sensor\nFROM ticks; -- again\n`);
+    await asks("has");
     assert.equal(statements, 1);
-  });
+
+    const result = page.getByRole("region", { name: "Result" });
+    await page.route(/\/statements$/, (route) => (statements++, route.fulfill({ status: 504 })), { times: 1 });
+    await writeScript(page, "INSERT INTO nowhere VALUES (1)");
+    await run.click();
+    await shows(page, result.getByRole("alert"), "(HTTP 504). The statement may have started a job");
+    await asks("may have");
+    assert.equal(statements, 2);
+
+    await page.route(/\/result\//, (route) => route.fulfill({ status: 502, body: "<html>" }));
+    await writeScript(page, "SHOW TABLES");
+    await run.click();
+    await result.getByText(/\(HTTP 502\)\. Trying again for \d+ s/).waitFor();
+    await page.clock.setFixedTime(Date.now() + 61_000);
+    await shows(page, result.getByRole("alert"), "Gave up after 60 s. The statement may have started a job");
+    assert.equal(statements, 3);
+  }, { expected: ["502", "504"] });
   assert.equal((await jobs()).length, 1);
   await cluster.cli("cancel", "-m", cluster.url, (await jobs())[0].jid);
 });
@@ -1121,7 +1210,15 @@ test("rescaling: charts, arguments, a new parallelism and the autoscaler", async
     await shows(page, page.locator(".tile").filter({ hasText: "Rescales in all" }), String(rescales));
     await shows(page, page.locator(".tile").filter({ hasText: "Succeeded" }), `${changes.length} of ${changes.length}`);
     await row(page, "Median").waitFor();
+    const sample = (timestamp, rate, busy) => ({ timestamp, "records-in": rate, busy });
+    const last = { ...changes[0], number: 9, "start-time": Date.now() + 60_000, "end-time": Date.now() + 61_000 };
+    const samples = [sample(last["start-time"] - 1000, 100, 1), sample(last["end-time"] + 9000, 180, 0.6)];
+    await page.route(/\/changes$/, (route) => route.fulfill({ json: { changes: [last, ...changes], rescales } }));
+    await page.route(/\/history$/, (route) => route.fulfill({ json: { samples } }));
+    await page.reload();
+    await shows(page, page.getByRole("cell"), "100 → 180 records/s\n100 % → 60 % busy");
     await screenshot(page, "rescales", { fullPage: true });
+    await page.unrouteAll();
     await page.getByRole("link", { name: "Timeline", exact: true }).click();
     // The source has one subtask now, and its timeline still shows both.
     await page.getByRole("img", { name: /^Timeline of Source/ }).getByText("Subtask 1", { exact: true }).waitFor();
@@ -1193,8 +1290,21 @@ test("a link of another site leads to its page if one is signed in, until one si
     await page.goto(link);
     await page.getByRole("link").click();
     await page.getByRole("heading", { level: 1, name: "Cluster" }).waitFor();
+    await page.route(/\/jars$/, (route) => route.fulfill({ json: { files: [{ id: "p", name: "p", uploaded: 1 }] } }));
+    await page.getByRole("link", { name: "Submit new job" }).click();
+    await page.getByRole("button", { name: "Options" }).click();
+    await page.getByLabel("Program arguments").fill("hunter2");
+    const other = await context.newPage();
+    other.setDefaultTimeout(patience);
+    await other.goto(guarded.url + "/#/sql");
+    await writeScript(other, "SELECT 'hunter2'");
+    const keeps = (tab) => tab.evaluate(() => JSON.stringify([sessionStorage, localStorage]).includes("hunter2"));
+    await until("both tabs keep what was typed", async () => (await keeps(page)) && keeps(other));
     await page.getByRole("button", { name: "Sign out" }).click();
-    await page.getByLabel("token").waitFor();
+    for (const tab of [page, other]) {
+      await tab.getByLabel("token").waitFor();
+      assert.equal(await keeps(tab), false, "what was typed outlives the sign-out");
+    }
     assert.deepEqual(await context.cookies(), []);
   } finally {
     await context.close();

@@ -11,9 +11,24 @@ interface Accumulator {
   value: string;
 }
 
+type Told = { "user-accumulators": Accumulator[] };
+
+const isNumber = (a: Accumulator) => /^-?[\d.]+(e[+-]?\d+)?$/i.test(a.value);
+
+// Extremes names the subtasks with the least and the largest value of an accumulator.
+function Extremes({ name, among }: { name: string; among: Told[] }) {
+  const all = among
+    .flatMap((s, i) => s["user-accumulators"].filter((a) => a.name === name && isNumber(a)).map((a) => ({ ...a, i })))
+    .sort((a, b) => Number(a.value) - Number(b.value));
+  const [least, most] = [all[0], all.at(-1)];
+  return !least || !most || least === most ? null : (
+    <div class="soft">from {least.value} (subtask {least.i}) to {most.value} (subtask {most.i})</div>
+  );
+}
+
 // Values is a table of accumulators. While their tasks run, those that are numbers get a chart.
-function Values({ all, at, running }: { all: Accumulator[]; at: number; running: boolean }) {
-  const [numbers, more] = useFirst(running ? all.filter((a) => /^-?[\d.]+(e[+-]?\d+)?$/i.test(a.value)) : [], 4);
+function Values({ all, at, running, among }: { all: Accumulator[]; at: number; running: boolean; among?: Told[] }) {
+  const [numbers, more] = useFirst(running ? all.filter(isNumber) : [], 4);
   return (
     <>
       <table class="settings">
@@ -23,7 +38,8 @@ function Values({ all, at, running }: { all: Accumulator[]; at: number; running:
         <tbody>
           {all.map((a) => (
             <tr key={a.name}>
-              <td class="wrap">{a.name}</td><td>{a.type}</td><td class="wrap"><code>{a.value}</code></td>
+              <td class="wrap">{a.name}</td><td>{a.type}</td>
+              <td class="wrap"><code>{a.value}</code>{among && <Extremes name={a.name} among={among} />}</td>
             </tr>
           ))}
         </tbody>
@@ -53,16 +69,16 @@ export function JobAccumulators({ id, running }: { id: string; running: boolean 
 
 // VertexAccumulators are those of one vertex, summed up over its subtasks, or those of one subtask.
 export function VertexAccumulators({ at, subtasks, running }: { at: string; subtasks: number; running: boolean }) {
-  type Told = { "user-accumulators": Accumulator[] };
   const [subtask, pick] = useState("");
   const seen = usePoll<Told & { subtasks?: Told[] }>(`${at}${subtask && "/subtasks"}/accumulators`, 3000);
+  const each = usePoll<{ subtasks: Told[] }>(subtask || subtasks < 2 ? null : at + "/subtasks/accumulators", 3000);
   const told = subtask ? seen.value?.subtasks?.[Number(subtask)] : seen.value;
   const all = told?.["user-accumulators"].filter(isOwn) ?? [];
   return seen.value && !subtask && all.length === 0 ? <p class="soft">The vertex has no accumulators.</p> : (
     <section>
       <SubtaskChoice among={subtasks} value={subtask} pick={pick} />
       <Problem of={seen.error} />
-      <Values key={subtask} all={all} at={seen.at} running={running} />
+      <Values key={subtask} all={all} at={seen.at} running={running} among={each.value?.subtasks} />
     </section>
   );
 }

@@ -1,12 +1,16 @@
 // What the pages know of the REST API: one request at a time per address, repeated while somebody looks.
 import { useEffect, useState } from "preact/hooks";
 import { time } from "./format";
+import { forget } from "./kept";
 
 export class Refused extends Error {
   constructor(readonly status: number, message: string) {
     super(message);
   }
 }
+
+// isOutage tells an error that says nothing about the request: no connection, or no JobManager behind a proxy.
+export const isOutage = (error: unknown) => !(error instanceof Refused) || [502, 503, 504].includes(error.status);
 
 const patience = 30_000; // milliseconds for an answer to GET; the longest takes 13 s
 
@@ -38,13 +42,21 @@ async function ask<T>(path: string, init: RequestInit, read: (answer: Response) 
 
 type Parser = (text: string) => unknown;
 
-// parseExactly is for users' data that a page prints with JSON.stringify. A number that JavaScript would round or
-// rewrite, such as a large BIGINT, becomes an object that prints as it was sent.
-export const parseExactly: Parser = (text) =>
-  JSON.parse(text, (_key: string, value: unknown, context?: { source?: string }) =>
-    typeof value === "number" && context?.source && context.source !== String(value)
-      ? (JSON as JSON & { rawJSON(source: string): unknown }).rawJSON(context.source)
-      : value);
+const scalars = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+
+// parseExactly leaves one field of the items of a list as JSON text, because JavaScript would round or rewrite numbers
+// in users' data, such as a large BIGINT. Numbers pass the parser as strings that begin with n. All other strings,
+// also keys, get an s, so that none is taken for a number.
+export const parseExactly = (list: string, field: string): Parser => (text) => {
+  type Answer = Record<string, Record<string, unknown>[] | null>;
+  const marked = JSON.parse(text.replace(scalars, (s) => (s[0] === '"' ? '"s' + s.slice(1) : `"n${s}"`))) as Answer;
+  const answer = JSON.parse(text) as Answer;
+  answer[list]?.forEach((item, i) => {
+    const printed = JSON.stringify(marked["s" + list]![i]!["s" + field]) ?? "";
+    item[field] = printed.replace(scalars, (s) => (s[1] === "n" ? s.slice(2, -1) : '"' + s.slice(2)));
+  });
+  return answer;
+};
 
 // send makes a request and returns its JSON. Errors carry the server's own words.
 export async function send<T>(
@@ -62,6 +74,7 @@ export async function send<T>(
     (a) => a.text(),
   );
   if (answer.status === 401) {
+    forget();
     location.reload(); // the session is over: the server asks who this is
   }
   if (!answer.ok) {
@@ -69,7 +82,9 @@ export async function send<T>(
     try {
       words = (JSON.parse(text) as { errors?: string[] }).errors?.join(" ") ?? text;
     } catch {
-      // The text will do.
+      if (isOutage(new Refused(answer.status, ""))) { // a proxy sends a page of HTML
+        words = `The JobManager cannot be reached (HTTP ${answer.status}).`;
+      }
     }
     throw new Refused(answer.status, words || answer.statusText);
   }
@@ -137,7 +152,7 @@ export async function operate(path: string, body: unknown, status: (id: string) 
   for (;;) {
     // A JobManager that does not answer, or has no leader, says nothing about the operation: it goes on.
     const r = await send<{ status: { id: string }; operation?: Record<string, unknown> }>("GET", status(id)).catch((error: Error) => {
-      if (error instanceof Refused && error.status !== 503) {
+      if (!isOutage(error)) {
         throw error;
       }
       return undefined;
@@ -356,7 +371,7 @@ export interface Entry {
   revision: number;
   created: number;
   bytes: number;
-  value: unknown;
+  value: string; // JSON
 }
 
 export interface Backpressure {
@@ -460,6 +475,7 @@ export interface Explanation {
   changes?: Change[];
   health: string;
   also?: Explanation[];
+  memory?: { operator: string; holder: string; bytes: number }[]; // the largest first
   autoscaler?: Autoscaling;
   cause: string;
   sentence: string;

@@ -179,7 +179,7 @@ const Definition = ({ table: t }: { table: Entry }) => (
 // FirstRows reads a running table's own rows at once. Any other read reaches a system outside, so it waits for a click.
 function FirstRows({ table: t }: { table: Entry }) {
   const [turn, setTurn] = useState(t.topic && (t.status === "RUNNING" || t.status === "STALE") ? 1 : 0);
-  const [read, setRead] = useState<{ result?: Result; error?: Error; end?: "complete" | "stopped" }>({});
+  const [read, setRead] = useState<{ result?: Result; note?: string; error?: Error; end?: "complete" | "stopped" }>({});
   const statement = `SELECT * FROM \`${t.name.replaceAll("`", "``")}\` LIMIT ${firstRows}`;
   useEffect(() => {
     if (turn === 0) {
@@ -190,12 +190,14 @@ function FirstRows({ table: t }: { table: Entry }) {
     const signal = AbortSignal.any([left.signal, full.signal, AbortSignal.timeout(readPatience)]);
     const update = (change: typeof read) => left.signal.aborted || setRead((was) => ({ ...was, ...change }));
     setRead({});
-    execute({ statement, position: 0, explain: false }, signal, (result) => {
+    const show = (result: Result) => {
       update({ result });
       if (result.rows.length >= firstRows) {
         window.setTimeout(() => full.abort(), 500); // a job that is about to finish should not count as canceled
       }
-    }).then(
+    };
+    const retrying = (note?: string) => update({ note });
+    execute({ statement, position: 0, explain: false }, signal, { show, retrying }).then(
       () => update({ end: "complete" }),
       (error: Error) => update(full.signal.aborted ? { end: "complete" } : { end: "stopped", error: signal.aborted ? undefined : error }),
     );
@@ -212,7 +214,7 @@ function FirstRows({ table: t }: { table: Entry }) {
         <span class="soft" role="status">{turn > 0 && status}</span>
       </div>
       <Problem of={read.error} />
-      <Notes of={read.result} />
+      <Notes of={read.result} outage={read.note} />
       {read.result && <Rows of={read.result} />}
     </>
   );

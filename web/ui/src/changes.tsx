@@ -1,6 +1,7 @@
 // The rescales, moves and upgrades of a job.
-import { usePoll, type Autoscaling, type Change, type Job } from "./api";
-import { bytes, duration, time } from "./format";
+import { usePoll, type Autoscaling, type Change, type Job, type Sample } from "./api";
+import { bytes, count, duration, percent, time } from "./format";
+import { ended } from "./jobs";
 import { Aggregates, Problem, Tile } from "./parts";
 import { Autoscaler } from "./summary";
 
@@ -23,10 +24,30 @@ export const LatestChange = ({ job, of }: { job: string; of: Change }) => (
 
 const took = (c: Change) => (c["end-time"] ? c["end-time"] - c["start-time"] : -1);
 
+const compared = 30_000; // milliseconds on either side of a change
+const settling = 5000; // rates of this time after a change still include its gap
+
+// Effect compares a job's rate and load around a change, as far as the leader's samples reach.
+function Effect({ of: c, all, samples }: { of: Change; all: Change[]; samples: Sample[] }) {
+  const from = Math.max(...all.filter((o) => o.number < c.number).map((o) => o["end-time"]));
+  const to = Math.min(...all.filter((o) => o.number > c.number).map((o) => o["start-time"]));
+  const between = (a: number, b: number) =>
+    samples.filter(({ timestamp: at }) => at > Math.max(a, from + settling) && at < Math.min(b, to));
+  const [start, end] = [c["start-time"], c["end-time"] + settling];
+  const sides = [between(start - compared, start), between(end, end + compared)];
+  const means = (key: "records-in" | "busy", format: (n: number) => string) =>
+    sides.map((side) => format(side.reduce((sum, s) => sum + s[key], 0) / side.length)).join(" → ");
+  return c.outcome !== "succeeded" || sides.some((side) => side.length === 0) ? <>–</> : (
+    <>{means("records-in", count)} records/s<div class="soft">{means("busy", percent)} busy</div></>
+  );
+}
+
 // Rescales sums up the changes of a job, and lists the latest.
 export function Rescales({ job, autoscaler }: { job: Job; autoscaler?: Autoscaling }) {
   const seen = usePoll<{ changes: Change[]; rescales: number }>(`/jobs/${job.jid}/changes`, 3000);
   const all = seen.value?.changes ?? [];
+  const sampled = all.length > 0 && !ended(job.state);
+  const samples = usePoll<{ samples: Sample[] }>(sampled ? `/jobs/${job.jid}/history` : null, 3000).value?.samples;
   const having = (outcome: string) => all.filter((c) => c.outcome === outcome).length;
   return (
     <>
@@ -42,12 +63,12 @@ export function Rescales({ job, autoscaler }: { job: Job; autoscaler?: Autoscali
         </div>
       )}
       {autoscaler && <Autoscaler of={autoscaler} />}
-      {all.length > 0 && <Changes job={job} all={all} />}
+      {all.length > 0 && <Changes job={job} all={all} samples={samples ?? []} />}
     </>
   );
 }
 
-const Changes = ({ job, all }: { job: Job; all: Change[] }) => (
+const Changes = ({ job, all, samples }: { job: Job; all: Change[]; samples: Sample[] }) => (
   <section class="card">
     <h2>Latest changes</h2>
     <div class="scroll" tabIndex={0}>
@@ -55,7 +76,7 @@ const Changes = ({ job, all }: { job: Job; all: Change[] }) => (
         <thead>
           <tr>
             <th class="n">No.</th><th>Time</th><th>Change</th><th>Reason</th><th class="n">Slots</th><th>Parallelism</th><th>Outcome</th>
-            <th class="n">Duration</th><th class="n">Output gap</th><th>State preloaded</th>
+            <th class="n">Duration</th><th class="n">Output gap</th><th>Before → after</th><th>State preloaded</th>
           </tr>
         </thead>
         <tbody>
@@ -81,6 +102,7 @@ const Changes = ({ job, all }: { job: Job; all: Change[] }) => (
               </td>
               <td class="n">{duration(took(c))}</td>
               <td class="n">{duration(c["output-gap"] ?? -1)}</td>
+              <td class="one"><Effect of={c} all={all} samples={samples} /></td>
               <td class={c["not-preloaded"] ? "words" : ""}>
                 {c["preloaded-bytes"] > 0 ? bytes(c["preloaded-bytes"]) : !c["not-preloaded"] && "–"}
                 {c["not-preloaded"] && <div class="soft">{c["not-preloaded"]}</div>}
@@ -90,7 +112,7 @@ const Changes = ({ job, all }: { job: Job; all: Change[] }) => (
         </tbody>
         {all.length > 1 && (
           <Aggregates span={7} cells={(pick) => [
-            pick(all.map(took), duration), pick(all.map((c) => c["output-gap"] ?? -1), duration), "",
+            pick(all.map(took), duration), pick(all.map((c) => c["output-gap"] ?? -1), duration), "", "",
           ]} />
         )}
       </table>

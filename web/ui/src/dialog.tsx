@@ -19,7 +19,7 @@ export function Dialog({ title, verb, danger, onYes, onClose, children }: Dialog
   const submit = (e: SubmitEvent) => onYes(Object.fromEntries(new FormData(e.currentTarget as HTMLFormElement)) as Record<string, string>);
   return (
     <dialog ref={self} aria-labelledby={id} onClose={onClose} onKeyDown={(e) => e.stopPropagation()}>
-      <form method="dialog" onSubmit={submit}>
+      <form method="dialog" autocomplete="off" onSubmit={submit}>
         <h2 id={id}>{title}</h2>
         {children}
         <div class="row end">

@@ -140,6 +140,19 @@ function owner(name: string): string {
   return own ? "own" : "theirs";
 }
 
+// largest sums up what each function takes itself, wherever it is called. Go's runtime counts for its caller, because
+// to know that time goes to runtime.gopark or runtime.mallocgc does not say what to change.
+function largest(root: FlameNode): [string, number][] {
+  const sums = new Map<string, number>();
+  const add = (node: FlameNode, caller?: string) => {
+    const name = caller && /^(internal\/)?runtime[./]/.test(node.name) ? caller : node.name.replace(/:\d+$/, "");
+    sums.set(name, (sums.get(name) ?? 0) + node.children.reduce((own, child) => own - child.value, node.value));
+    node.children.forEach((child) => add(child, name));
+  };
+  root.children.forEach((child) => add(child));
+  return [...sums].filter(([, value]) => value >= root.value / 100).sort((a, b) => b[1] - a[1]).slice(0, 5);
+}
+
 // FlameGraph is a tree: arrows move, Enter shows a function alone, Escape everything again.
 function FlameGraph({ root, heap }: { root: FlameNode; heap?: boolean }) {
   const [wanted, want] = useState("");
@@ -147,6 +160,7 @@ function FlameGraph({ root, heap }: { root: FlameNode; heap?: boolean }) {
   const [at, move] = useState(0);
   const tree = useRef<HTMLDivElement>(null);
   const frames = useMemo(() => layOut(top), [top]);
+  const hottest = useMemo(() => largest(root), [root]);
   const go = (i: number) => {
     if (i >= 0 && i < frames.length) {
       move(i);
@@ -181,6 +195,23 @@ function FlameGraph({ root, heap }: { root: FlameNode; heap?: boolean }) {
   const share = (value: number) => `${(heap ? bytes : duration)(value)}, ${percent(value / root.value)}`;
   return root.value === 0 ? <p class="empty">No samples.</p> : (
     <>
+      <div class="scroll hottest">
+        <table>
+          <thead>
+            <tr><th>Function</th><th class="n">Own {heap ? "memory" : "time"}</th></tr>
+          </thead>
+          <tbody>
+            {hottest.map(([name, value]) => (
+              <tr key={name}>
+                <td>
+                  <button class="link" title={name} onClick={() => want(name)}>{name.replace(/^[^[]*\//, "")}</button>
+                </td>
+                <td class="n">{share(value)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
       <div class="row">
         <input type="search" aria-label="Find a function" placeholder="Find a function" value={wanted} onInput={(e) => want(e.currentTarget.value)} />
         <span class="soft found" aria-live="polite">{wanted && share(within(root))}</span>
@@ -218,13 +249,15 @@ interface Tapped {
   to: string;
   subtask: number;
   timestamp: number;
-  "event-time"?: unknown; // a number, which may be too large for JavaScript
-  record: unknown;
+  "event-time"?: number;
+  record: string; // JSON
 }
+
+const parseSample = parseExactly("records", "record");
 
 const kept = 50;
 
-const eventTime = ({ "event-time": at }: Tapped) => (at === undefined ? "–" : time(Number(JSON.stringify(at))));
+const eventTime = ({ "event-time": at }: Tapped) => (at === undefined ? "–" : time(at));
 
 // Records shows a sample of what passes the edges of a vertex, or one edge, as long as it is watched.
 export function Records({ job, vertex, to }: { job: Job; vertex: string; to?: string }) {
@@ -234,7 +267,7 @@ export function Records({ job, vertex, to }: { job: Job; vertex: string; to?: st
   const over = ended(job.state);
   const which = to ? "&to=" + to : operator && "&operator=" + operator;
   const path = `/jobs/${job.jid}/vertices/${vertex}/records?limit=20&wait=2s${which}`;
-  const seen = usePoll<{ records: Tapped[] }>(watching && !over ? path : null, 200, parseExactly);
+  const seen = usePoll<{ records: Tapped[] }>(watching && !over ? path : null, 200, parseSample);
   const all = useRef<Tapped[]>([]);
   const last = useRef(0);
   if (seen.value && seen.at !== last.current) {
@@ -278,7 +311,7 @@ export function Records({ job, vertex, to }: { job: Job; vertex: string; to?: st
                   <td class="n">{count(r.subtask)}</td>
                   {several && <td class="wrap">{`${name(r.from)} to ${name(r.to)}`}</td>}
                   <td class="one">{eventTime(r)}</td>
-                  <td class="wrap"><code><Unbroken text={JSON.stringify(r.record) ?? ""} /></code></td>
+                  <td class="wrap"><code><Unbroken text={r.record} /></code></td>
                 </tr>
               ))}
             </tbody>

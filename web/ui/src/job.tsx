@@ -1,5 +1,5 @@
 // One job: its graph, its vertices, and everything else that is known of it, one tab each.
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { JobAccumulators } from "./accumulators";
 import { Actions, Outcome, type Said } from "./actions";
 import { serverNow, usePoll, type Checkpoints, type Explanation, type Failure, type Job, type Mark } from "./api";
@@ -9,7 +9,7 @@ import { Exceptions, firstLine } from "./exceptions";
 import { bytes, count, duration, localTimes, time, watermark } from "./format";
 import { Graph, skew } from "./graph";
 import { withHeadlines } from "./headline";
-import { ended } from "./jobs";
+import { agreeing, ended } from "./jobs";
 import { JobLogs } from "./logs";
 import { Mirror } from "./mirror";
 import { Copy, Health, ID, LoadBar, Problem, Settings, State, Tasks, useSort } from "./parts";
@@ -40,7 +40,10 @@ export function JobPage({ id, tab, item, pane }: { id: string; tab: string; item
   const onGraph = ["", "vertices", "edges"].includes(tab);
   const running = !!j && !ended(j.state);
   // The server limits how often a diagnosis costs a profile.
-  const explained = usePoll<Explanation>(running ? `/jobs/${id}/explain` : null, j?.state === "RUNNING" ? 5000 : 2000);
+  const starting = useRef(false);
+  const every = j?.state === "RUNNING" && !starting.current ? 5000 : 2000;
+  const explained = usePoll<Explanation>(running ? `/jobs/${id}/explain` : null, every);
+  starting.current = explained.value?.health === "starting";
   const marks = new Map(usePoll<{ vertices: Mark[] }>(onGraph && running ? `/jobs/${id}/watermarks` : null, 3000).value?.vertices.map((m): [string, Mark] => [m.id, m]));
   const script = useScript(j ? id : null).value?.script;
   const [said, say] = useState<Said>();
@@ -56,12 +59,13 @@ export function JobPage({ id, tab, item, pane }: { id: string; tab: string; item
     );
   }
   const why = running ? explained.value : undefined;
-  const causes = why ? [why, ...(why.also ?? [])] : [];
+  const health = why && agreeing(why, j.state, j.vertices.map((v) => v.tasks));
+  const causes = health ? [health, ...(health.also ?? [])] : [];
   return (
     <>
       <div class="row headline">
         <h1 title={j.name}>{j.name}</h1>
-        {why && why.health !== "ended" ? <Health of={why.health} /> : <State pill of={j.state} />}
+        {health ? <Health of={health.health} /> : <State pill of={j.state} />}
         {running && <Actions job={j} say={say} />}
       </div>
       <p class="soft wrap facts">
@@ -71,7 +75,7 @@ export function JobPage({ id, tab, item, pane }: { id: string; tab: string; item
       <Problem of={job.error ?? explained.error} />
       <Outcome of={said} say={say} />
       {j.state === "FAILED" && <Cause job={job.value!} />}
-      {why && <Causes job={id} all={causes} />}
+      {health && <Causes job={id} all={causes} />}
       {running && script && <RefillNotice id={id} />}
       <Warnings id={id} />
       <nav class="tabs" aria-label="Job">
@@ -116,8 +120,9 @@ const Causes = ({ job, all }: { job: string; all: Explanation[] }) => (
         {localTimes(f.sentence)}
         {f.vertex && (
           <span class="soft">
-            {" "}<a href={`#/jobs/${job}/vertices/${f.vertex}`}>{f.subtask === null ? "Vertex" : `Subtask ${f.subtask}`}</a>: {f.metric} {evidence(f)}
-            {f.since > 0 && `, for ${duration(Math.max(serverNow() - f.since, 0))}`}
+            {" "}
+            <a href={`#/jobs/${job}/vertices/${f.vertex}`}>{f.subtask === null ? "Vertex" : `Subtask ${f.subtask}`}</a>
+            {f.metric !== "reportTime" && evidence(f) /* of that one, the sentence says all */}
           </span>
         )}
       </div>
@@ -125,8 +130,11 @@ const Causes = ({ job, all }: { job: string; all: Explanation[] }) => (
   </div>
 );
 
-const evidence = ({ metric, value }: Explanation) =>
-  /Watermark$/.test(metric) ? watermark(value) : metric === "reportTime" ? time(value) : value > 10 && value < 1e5 ? value.toFixed(0) : count(value);
+function evidence({ metric, value, since }: Explanation): string {
+  const figure = value > 10 && value < 1e5 ? value.toFixed(0) : count(value);
+  const lasts = since > 0 ? `, for ${duration(Math.max(serverNow() - since, 0))}` : "";
+  return `: ${metric} ${/Watermark$/.test(metric) ? watermark(value) : figure}${lasts}`;
+}
 
 // Cause says why a job has failed, and where.
 function Cause({ job }: { job: Job }) {

@@ -1,7 +1,7 @@
 // The merged output of a job's workers and the files of a daemon, followed while the page is visible, and goroutine dumps.
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { address, read, send, usePoll } from "./api";
-import { bytes } from "./format";
+import { address, read, send, usePoll, type JobLine } from "./api";
+import { bytes, cut, time } from "./format";
 import { Problem, save, useRemembered } from "./parts";
 import { lineOf, Viewer, type Line } from "./viewer";
 
@@ -79,7 +79,22 @@ export function JobLogs({ id }: { id: string }) {
 }
 
 interface LogFiles {
-  logs: { name: string; size: number }[];
+  logs: { name: string; size: number; mtime: number }[];
+}
+
+// Files lists a daemon's files, and those of its workers under the names of their jobs.
+function Files({ all }: { all: LogFiles["logs"] }) {
+  const jobOf = (name: string) => /worker-([0-9a-f]{32})-/.exec(name)?.[1] ?? "";
+  const ids = [...new Set(all.map((l) => jobOf(l.name)))].filter(Boolean);
+  const jobs = usePoll<{ jobs: JobLine[] }>(ids.length > 0 ? "/jobs/overview" : null, 10000).value?.jobs;
+  const title = (id: string) => {
+    const job = jobs?.find((j) => j.jid === id);
+    return job ? `${cut(job.name, 60)} (${job.state})` : "Job " + id.slice(0, 8);
+  };
+  const options = (id: string) => all.filter((l) => jobOf(l.name) === id).map((l) => (
+    <option key={l.name} value={l.name}>{l.name} ({bytes(l.size)}, written {time(l.mtime)})</option>
+  ));
+  return <>{options("")}{ids.map((id) => <optgroup key={id} label={title(id)}>{options(id)}</optgroup>)}</>;
 }
 
 const tails = [4 << 20, 64 << 20]; // bytes that are read of a large file: at first, and when the reader wants more
@@ -133,7 +148,7 @@ export function Logs({ at, file }: { at: string; file?: string }) {
       <Viewer lines={lines} log>
         <select aria-label="File" value={file ?? ""} onChange={(e) => (location.hash = `${at}/logs/${encodeURIComponent(e.currentTarget.value)}`)}>
           <option value="">The log of this daemon</option>
-          {seen.value?.logs.map((l) => <option key={l.name} value={l.name}>{l.name} ({bytes(l.size)})</option>)}
+          <Files all={seen.value?.logs ?? []} />
         </select>
         <a class="button" href={address(path)} download={file ?? "daemon.log"}>Download</a>
       </Viewer>

@@ -5,6 +5,7 @@ import { TablesPage } from "./catalog";
 import { ClusterPage } from "./cluster";
 import { JobPage } from "./job";
 import { OverviewPage } from "./jobs";
+import { followSignOuts, signOut } from "./kept";
 import { JobManagerPage, TaskManagerPage } from "./machines";
 import { SQLPage } from "./sql";
 import { SubmitPage } from "./submit";
@@ -123,7 +124,9 @@ function App() {
           </span>
         )}
         <span class="soft">{overview.value?.["flink-commit"].replace("flink-go ", "")}</span>
-        {(has("rest.auth.type", "token") || (settings.error instanceof Refused && settings.error.status === 403)) && <form method="post" action="login/out"><button>Sign out</button></form>}
+        {(has("rest.auth.type", "token") || (settings.error instanceof Refused && settings.error.status === 403)) && (
+          <form method="post" action="login/out" onSubmit={signOut}><button>Sign out</button></form>
+        )}
         <button onClick={toggle}>{other === "dark" ? "Dark" : "Light"}</button>
       </header>
       <main id="main" tabIndex={-1}>
@@ -133,4 +136,5 @@ function App() {
   );
 }
 
+followSignOuts();
 render(<App />, document.getElementById("app")!);

@@ -99,20 +99,33 @@ const flatten = (value: unknown, key: string): [string, string][] => {
   return value === undefined || value === null ? [] : [[key, Array.isArray(value) ? value.join(", ") : Math.abs(Number(value)) === 2 ** 63 ? "none" : String(value)]];
 };
 
-// Settings shows a JSON object as a table; nested keys are joined by dots.
-export function Settings({ of }: { of: unknown }) {
+// Settings shows a JSON object as a table; nested keys are joined by dots. notes go below the values of keys.
+export function Settings({ of, notes }: { of: unknown; notes?: Map<string, string[]> }) {
   const [wanted, want] = useState("");
   const all = flatten(of, "");
   return (
     <>
-      {all.length > 12 && <p><input type="search" aria-label="Filter the settings" placeholder="Filter" value={wanted} onInput={(e) => want(e.currentTarget.value)} /></p>}
+      {(all.length > 12 || wanted) && (
+        <p>
+          <input
+            type="search" aria-label="Filter the settings" placeholder="Filter"
+            value={wanted} onInput={(e) => want(e.currentTarget.value)}
+          />
+        </p>
+      )}
       <table class="settings">
         <thead>
           <tr><th>Key</th><th>Value</th></tr>
         </thead>
         <tbody>
           {all.filter((pair) => pair.join(" ").toLowerCase().includes(wanted.toLowerCase())).map(([key, value]) => (
-            <tr key={key}><td class="wrap">{key}</td><td class="wrap"><code>{value}</code></td></tr>
+            <tr key={key}>
+              <td class="wrap">{key}</td>
+              <td class="wrap">
+                <code>{value}</code>
+                {notes?.get(key)?.map((note) => <div key={note} class="soft">{note}</div>)}
+              </td>
+            </tr>
           ))}
         </tbody>
       </table>

@@ -3,10 +3,12 @@ import { parseExactly, usePoll, type Entry, type Member, type Registry } from ".
 import { bytes, count, counted } from "./format";
 import { Problem, Tile } from "./parts";
 
+const parseEntries = parseExactly("entries", "value");
+
 export function RegistryView() {
   const state = usePoll<Registry>("/registry");
   const members = usePoll<{ members: Member[] }>("/registry/members");
-  const entries = usePoll<{ entries: Entry[]; more: boolean }>("/registry/entries?limit=200", 3000, parseExactly);
+  const entries = usePoll<{ entries: Entry[]; more: boolean }>("/registry/entries?limit=200", 3000, parseEntries);
   const r = state.value;
   const all = members.value?.members ?? [];
   const voters = all.filter((m) => m.voter);
@@ -68,7 +70,7 @@ export function RegistryView() {
                 <td class="wrap"><code>{e.name}</code></td>
                 <td class="n">{e.revision}</td>
                 <td class="n">{bytes(e.bytes)}</td>
-                <td class="wrap"><code>{JSON.stringify(e.value)}</code></td>
+                <td class="wrap"><code>{e.value}</code></td>
               </tr>
             ))}
           </tbody>

@@ -1,15 +1,16 @@
 // The SQL page: an editor, the tables of its script, and the result or plan of a statement. For a job, also its upgrade.
 import { useEffect, useRef, useState } from "preact/hooks";
-import { operate, send, usePoll, type Features } from "./api";
+import { operate, Refused, send, usePoll, type Features } from "./api";
 import { Dialog } from "./dialog";
 import type { Editor } from "./editor";
 import { execute, maxRows, type Checked, type Result } from "./gateway";
 import { Problem, Unbroken } from "./parts";
+import { fateOf, inserts, setFate, statementAt, type Fate } from "./statements";
 
 const checkDelay = 400; // milliseconds after the last key
 const pageRows = 100;
 
-// The draft may have secrets, so it ends with the browser's tab.
+// The draft may have secrets, so it ends with the browser's tab, or a sign-out.
 const draft = { key: "sql", read: () => sessionStorage.getItem(draft.key) ?? "" };
 
 export const useScript = (job: string | null) => usePoll<{ script: string }>(job && `/jobs/${job}/script`, 5000);
@@ -38,14 +39,15 @@ export function SQLPage({ job }: { job: string }) {
 }
 
 interface Run {
-  statement: string; // the script, and the cursor's place in it
+  statement: string;
   explain: boolean;
   state: "running" | "complete" | "stopped" | "too large" | "failed";
   result?: Result;
+  outage?: string;
   error?: Error;
 }
 
-const statementOf = (e: Editor) => e.cursor() + " " + e.text();
+const statementOf = (e: Editor) => statementAt(e.text(), e.cursor());
 
 function Workbench({ job, initial }: { job: string; initial: string }) {
   const host = useRef<HTMLDivElement>(null);
@@ -54,7 +56,7 @@ function Workbench({ job, initial }: { job: string; initial: string }) {
   const [checked, setChecked] = useState<Checked & { text: string }>();
   const [problem, fail] = useState<Error>();
   const [run, setRun] = useState<Run>();
-  const [confirming, confirm] = useState(false);
+  const [confirming, confirm] = useState<Fate>();
   const current = useRef<AbortController>();
   const latest = useRef(run); // for the editor's keys, whose handler outlives this drawing
   latest.current = run;
@@ -63,21 +65,38 @@ function Workbench({ job, initial }: { job: string; initial: string }) {
     current.current?.abort();
     const own = (current.current = new AbortController());
     const update = (change: Partial<Run>) => current.current === own && setRun((was) => ({ ...was!, ...change }));
-    setRun({ statement: statementOf(e), explain, state: "running" });
-    execute({ statement: e.text(), position: e.cursor(), explain }, own.signal, (result) => update({ result })).then(
+    const statement = statementOf(e);
+    const before = fateOf(statement);
+    const writes = !explain && inserts(statement);
+    setRun({ statement, explain, state: "running" });
+    execute({ statement: e.text(), position: e.cursor(), explain }, own.signal, {
+      sending: () => writes && setFate(statement, before ?? "sent"), // a reload may come before the answer
+      retrying: (outage) => update({ outage }),
+      show(result) {
+        if (result.job && !result.query) {
+          setFate(statement, "submitted");
+        }
+        update({ result });
+      },
+    }).then(
       (complete) => update({ state: complete ? "complete" : "too large" }),
-      (error: Error) => update(own.signal.aborted ? { state: "stopped" } : { state: "failed", error }),
+      (error: Error) => {
+        if (writes && error instanceof Refused && [400, 403].includes(error.status) && fateOf(statement) === "sent") {
+          setFate(statement, before);
+        }
+        update(own.signal.aborted ? { state: "stopped" } : { state: "failed", error });
+      },
     );
   };
 
   // An INSERT goes on when its run is aborted, so a double click would start two jobs that write the same rows.
   const runOnce = (e: Editor) => {
-    const was = latest.current?.statement === statementOf(e) && !latest.current.explain ? latest.current : undefined;
-    if (was?.result?.job && !was.result.query) {
-      confirm(true);
-    } else if (was?.state !== "running" || was.result) {
-      start(e, false);
+    const [statement, was] = [statementOf(e), latest.current];
+    if (was?.statement === statement && !was.explain && was.state === "running" && !was.result) {
+      return;
     }
+    const fate = fateOf(statement);
+    return fate ? confirm(fate) : start(e, false);
   };
 
   useEffect(() => {
@@ -140,8 +159,11 @@ function Workbench({ job, initial }: { job: string; initial: string }) {
         <Tables of={checked?.tables ?? []} />
       </div>
       {confirming && (
-        <Dialog title="Run again" verb="Submit" onYes={() => start(editor!, false)} onClose={() => confirm(false)}>
-          <p>This statement has already submitted a job. Another one would write to the same tables.</p>
+        <Dialog title="Run again" verb="Submit" onYes={() => start(editor!, false)} onClose={() => confirm(undefined)}>
+          <p>
+            This statement {confirming === "sent" ? "may have" : "has"} already submitted a job. Another one would
+            write to the same tables.
+          </p>
         </Dialog>
       )}
       {job && <Upgrade key={text} job={job} script={text} />}
@@ -163,7 +185,7 @@ const Tables = ({ of }: { of: Checked["tables"] }) => (
   </section>
 );
 
-function Outcome({ of: { explain, state, result, error } }: { of: Run }) {
+function Outcome({ of: { explain, state, result, outage, error } }: { of: Run }) {
   const rows = result && `${result.rows.length} ${result.rows.length === 1 ? "row" : "rows"}`;
   const status = {
     running: result ? `${rows} so far` : "Starting …",
@@ -181,13 +203,18 @@ function Outcome({ of: { explain, state, result, error } }: { of: Run }) {
         {result?.job && <a href={`#/jobs/${result.job}`}>Open the job</a>}
       </div>
       {error && <div class="notice bad mono" role="alert">{error.message}</div>}
-      <Notes of={result} />
+      <Notes of={result} outage={outage} />
       {only?.includes("\n") ? <pre tabIndex={0}>{only}</pre> : result && <Rows of={result} />}
     </section>
   );
 }
 
-export const Notes = ({ of }: { of?: Result }) => <>{of?.notes.map((text) => <div key={text} class="notice">{text}</div>)}</>;
+export const Notes = ({ of, outage }: { of?: Result; outage?: string }) => (
+  <>
+    {outage && <div class="notice" role="status">{outage}</div>}
+    {of?.notes.map((text) => <div key={text} class="notice">{text}</div>)}
+  </>
+);
 
 const isNumber = (type: string) => /INT(EGER)?$|DECIMAL|FLOAT|DOUBLE/.test(type);
 

@@ -76,6 +76,7 @@ function Subtasks({ at }: { at: string }) {
           Data skew: subtasks have received between {(Math.min(...received) / mean).toFixed(2)} and {(Math.max(...received) / mean).toFixed(2)} times the mean.
         </p>
       )}
+      <Outlier all={all} load={of} />
       <div class="scroll" tabIndex={0}>
         <table>
           <thead>
@@ -120,6 +121,30 @@ function Subtasks({ at }: { at: string }) {
       <LoadLegend />
       <Machines at={at} load={(id) => busiest(all.filter((s) => s["taskmanager-id"] === id).map(of))} />
     </>
+  );
+}
+
+// Outlier names the TaskManager whose subtasks are far busier than the others', and tells skew from a slow machine.
+function Outlier({ all, load }: { all: Subtask[]; load: (s: Subtask) => Load | undefined }) {
+  const measured = all.filter(load);
+  const mean = (some: Subtask[], key: keyof Load) => some.reduce((sum, s) => sum + load(s)![key], 0) / some.length;
+  const on = (id: string) => measured.filter((s) => s["taskmanager-id"] === id);
+  const [here] = [...new Set(measured.map((s) => s["taskmanager-id"]))].map(on)
+    .sort((a, b) => mean(b, "busy") - mean(a, "busy"));
+  if (!here || here.length === measured.length) {
+    return null;
+  }
+  const { "taskmanager-id": id, endpoint } = here[0]!;
+  const others = measured.filter((s) => s["taskmanager-id"] !== id);
+  const [busy, usual] = [mean(here, "busy"), mean(others, "busy")];
+  const key = mean(measured, "received") > 0 ? "received" : "records"; // a source receives nothing
+  const [rate, usualRate] = [mean(here, key), mean(others, key)];
+  return busy < 0.5 || busy < 2 * usual ? null : (
+    <p class="notice">
+      Subtasks on <a href={"#/taskmanagers/" + encodeURIComponent(id)}>{endpoint}</a> are {percent(busy)} busy
+      with {count(rate)} records/s each, the others {percent(usual)} with {count(usualRate)}.{" "}
+      {rate > 1.5 * usualRate ? "The data is skewed." : "The machine may be slow, or its records cost more."}
+    </p>
   );
 }
 

@@ -1,0 +1,35 @@
+// What a tab keeps in sessionStorage may be secret, so it ends with a sign-out in any tab.
+const key = "signed out";
+const latest = () => localStorage.getItem(key) ?? "never";
+const isStale = () => sessionStorage.getItem(key) !== latest();
+
+// clear also covers what the page writes before it is gone.
+function clear() {
+  sessionStorage.clear();
+  window.addEventListener("pagehide", () => sessionStorage.clear());
+}
+
+export function forget() {
+  clear();
+  localStorage.setItem(key, String(Date.now()));
+}
+
+// signOut ends the session before it tells the other tabs, or they would reload into half a dashboard.
+export async function signOut(e: SubmitEvent) {
+  const form = e.currentTarget as HTMLFormElement;
+  e.preventDefault();
+  clear();
+  await fetch(form.action, { method: "POST", redirect: "manual", signal: AbortSignal.timeout(3000) }).catch(() => {});
+  forget();
+  form.submit(); // leads to the sign-in page, or shows why not
+}
+
+export function followSignOuts() {
+  if (isStale()) { // the tab was closed or elsewhere at the time
+    sessionStorage.clear();
+    sessionStorage.setItem(key, latest());
+  }
+  const leave = () => isStale() && (clear(), location.reload());
+  window.addEventListener("storage", (e) => e.key === key && leave());
+  window.addEventListener("pageshow", (e) => e.persisted && leave());
+}
