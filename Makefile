@@ -70,8 +70,12 @@ releases:
 # Tests often wait, so more packages run than there are cores.
 PACKAGES_AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 
-# test-all leaves the simulations to sim-unit, where a seed that has passed always passes.
+# test-all sets IN_TEST_ALL. It leaves the simulations to sim-unit, where a seed that has passed always passes.
 PIPELINE_SIMULATIONS = ^TestSimulatedPipeline
+
+# Outside test-all, test/sql runs in its short form, and the two most expensive other tests run some of their cases.
+WHOLE = $(IN_TEST_ALL)$(call size,,1)
+BEYOND_THE_SAMPLE = ^TestScriptsRunOrAreRefused$$/^[^a-c]|^TestCrashAtEveryUpgradeStep$$/./^[^hd]
 
 # The tests of test/sql keep only one core busy.
 unit: unit-compile ## The tests of every package
@@ -81,14 +85,13 @@ unit: unit-compile ## The tests of every package
 unit-compile:
 	go list -test -export ./test/sql >/dev/null
 
-# The short forms of test/sql are for the race detector.
 unit-sql:
-	$(call go_test,-skip $(OTHER_TURN) ./test/sql)
+	$(call go_test,$(if $(WHOLE),,-short) -skip $(OTHER_TURN) ./test/sql)
 
 unit-others:
 	$(call go_test,$(call size,-short) $(PACKAGES_AT_ONCE) \
-	  -skip $(OTHER_TURN)$(if $(NO_SIMULATIONS),'|$(PIPELINE_SIMULATIONS)') \
-	  $$(go list ./... | grep -v -e '/test/sql$$' $(if $(NO_SIMULATIONS),-e '/internal/testkit/sim$$')))
+	  -skip $(OTHER_TURN)$(if $(IN_TEST_ALL),'|$(PIPELINE_SIMULATIONS)')$(if $(WHOLE),,'|$(BEYOND_THE_SAMPLE)') \
+	  $$(go list ./... | grep -v -e '/test/sql$$' $(if $(IN_TEST_ALL),-e '/internal/testkit/sim$$')))
 
 # End-to-end tests mostly wait for timeouts and checkpoints, so more of them run at once than there are cores.
 E2E   = -tags e2e -parallel 4 ./test/e2e
@@ -96,7 +99,7 @@ SMOKE = '^TestScripts$$/^(session|perjob|leader|pipeline)$$'
 
 smoke: ## A session cluster, a per-job cluster, high availability and a pipeline, on real processes (Linux)
 ifeq ($(shell uname),Linux)
-	$(call go_test,$(E2E) -run $(SMOKE))
+	$(call go_test,$(E2E) -run $(SMOKE) -smoke)
 else
 	@echo "SKIP: the smoke test needs Linux"
 endif

@@ -35,7 +35,7 @@ wait
 when_idle lint typecheck api-check
 when_idle ui-check race-compile sim-compile
 stages e2e servers setups clusters ui-test
-NO_SIMULATIONS=1 stages test
+IN_TEST_ALL=1 stages test
 wait
 # The simulations have their own clock, but would not repeat if they stood still for long, as idle stages can.
 FIRST=1001 SEEDS=$([ "${FLINKGO_LONG:-}" = 1 ] && echo 10000 || echo 100) meanwhile sim-unit sim

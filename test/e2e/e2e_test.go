@@ -33,10 +33,21 @@ import (
 )
 
 // mains are built once into a directory that scripts have on their PATH.
-var mains = []string{"./cmd/flink-go", "./cmd/jobmanager", "./cmd/taskmanager", "./examples/wordcount", "./examples/nexmark",
-	"./examples/scale", "./examples/pipeline", "./test/e2e/programs/faulty", "./test/e2e/programs/misbehave", "./test/e2e/programs/tally", "./test/e2e/programs/golden", "./test/e2e/programs/held",
-	"./test/e2e/programs/accounts", "./test/e2e/programs/hoard", "./test/e2e/programs/staged", "./test/e2e/programs/wide",
-	"./test/e2e/programs/backlog", "./test/e2e/programs/sums", "./test/chaos", "./test/chaos/audit", "./test/differential"}
+var mains = []string{
+	"./cmd/flink-go", "./examples/nexmark", "./examples/scale", "./examples/pipeline", "./test/e2e/programs/misbehave",
+	"./test/e2e/programs/tally",
+}
+
+// furtherMains are those that the smoke test does not need.
+var furtherMains = []string{
+	"./cmd/jobmanager", "./cmd/taskmanager", "./examples/wordcount", "./test/e2e/programs/faulty",
+	"./test/e2e/programs/golden", "./test/e2e/programs/held", "./test/e2e/programs/accounts",
+	"./test/e2e/programs/hoard", "./test/e2e/programs/staged", "./test/e2e/programs/wide",
+	"./test/e2e/programs/backlog", "./test/e2e/programs/sums", "./test/chaos", "./test/chaos/audit",
+	"./test/differential",
+}
+
+var smoke = flag.Bool("smoke", false, "build only the programs of the smoke test")
 
 var binDir string
 
@@ -46,6 +57,9 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) int {
+	if !*smoke {
+		mains = append(mains, furtherMains...)
+	}
 	var err error
 	if binDir, err = programs.Build(context.Background(), mains...); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -48,7 +48,7 @@ func TestCorpus(t *testing.T) {
 	t.Parallel()
 	i := 0
 	for area, c := range corpus(t) {
-		if i++; leftOutOfRace(i, 5) {
+		if i++; leftOutOfShort(i, 5) {
 			continue
 		}
 		t.Run(area+"/"+c.name+"/"+c.mode, func(t *testing.T) {

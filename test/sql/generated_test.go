@@ -246,7 +246,7 @@ func sameRows(t *testing.T, what string, got, want []string) {
 func TestGeneratedQueriesAgreeInAllModes(t *testing.T) {
 	withRows := 0
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
-		if leftOutOfRace(seed, 11) {
+		if leftOutOfShort(seed, 11) {
 			continue
 		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

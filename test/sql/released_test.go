@@ -50,7 +50,7 @@ var obstacles = map[string]struct{ reason, settings string }{
 // name in the folders of later releases.
 func TestReleasedSavepoints(t *testing.T) {
 	for i, path := range releasedFiles(t, "*.sql") {
-		if leftOutOfRace(i, 100) { // TestGoldenSavepoints restores each operator.
+		if leftOutOfShort(i, 100) { // TestGoldenSavepoints restores each operator.
 			continue
 		}
 		name := strings.TrimSuffix(filepath.Base(path), ".sql")

@@ -86,7 +86,7 @@ func (g *generator) grouped(from string, names []string, keys string) string {
 func TestGeneratedQueriesSurviveBatchRewrites(t *testing.T) {
 	uses, n := map[string]int{"Reuse #": 0, "PartialAggregate": 0}, *seeds*2/3
 	for seed := rewriteSeeds + *firstSeed; seed < rewriteSeeds+*firstSeed+n; seed++ {
-		if leftOutOfRace(seed, 13) {
+		if leftOutOfShort(seed, 13) {
 			continue
 		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
