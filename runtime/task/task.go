@@ -63,6 +63,7 @@ type Task struct {
 	canceled        bool
 	deferFailures   bool  // halted for a savepoint, so network failures are deferred
 	deferredFailure error // the first deferred failure
+	onCompleted     []func(checkpoint int64)
 
 	// Only the task's goroutine uses the fields below.
 	operatorChain

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -321,6 +322,27 @@ func TestRejectedRowsBecomeDeadLetters(t *testing.T) {
 				t.Errorf("%s: the letters %q lack %q", name, got, want)
 			}
 		}
+	}
+}
+
+// Each batch repeats keys of the one before, and so waits for the sink's own transaction after each checkpoint.
+func TestDuplicatesOfAPreparedTransactionBecomeDeadLetters(t *testing.T) {
+	db := newDatabase(t, `CREATE TABLE accounts (id bigint PRIMARY KEY, owner text, balance bigint)`)
+	var records []account
+	for id := range int64(10_000) {
+		if records = append(records, account{id, "first", id}); id%250 == 249 {
+			records = append(records, account{id - 249, "again", id})
+		}
+	}
+	var letters atomic.Int64
+	must(t, run(t, func(env *stream.Env) {
+		env.Parallelism(1).Checkpointing(stream.Every(10 * time.Millisecond)).RestartStrategy(stream.NoRestart())
+		sink := stream.To(stream.From(env, collection.From(records)), Append[account](db.dsn, "accounts", ExactlyOnce("a")))
+		stream.ForEach(lettersOf[account](sink), func(string) error { letters.Add(1); return nil })
+	}))
+	db.want(`SELECT count(*) FROM accounts WHERE owner = 'first'`, "10000")
+	if n := letters.Load(); n != 40 {
+		t.Errorf("%d dead letters, want 40", n)
 	}
 }
 

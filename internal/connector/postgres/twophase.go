@@ -34,7 +34,7 @@ func openTwoPhase(rows *copier) (*twoPhase, error) {
 		return nil, refusal("max_prepared_transactions is %d: set it to at least %d and restart the server", limit,
 			needed)
 	}
-	// A duplicate key would wait for the sink's own prepared transaction, which the blocked task would never commit.
+	// A duplicate key waits for another transaction of the sink, which may need a checkpoint that the wait prevents.
 	_, err := conn.Exec(ctx,
 		`SELECT set_config('lock_timeout', '1min', false) WHERE current_setting('lock_timeout') = '0'`)
 	if err != nil {

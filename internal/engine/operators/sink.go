@@ -168,6 +168,7 @@ func (n *sinkOperator) Open() error {
 	if err != nil {
 		return n.base.Failed("open sink", err)
 	}
+	n.txs.commitWhileBlocked()
 	return nil
 }
 

@@ -28,11 +28,13 @@ const (
 // abortTimeout is how long a subtask that ends waits for the abort of its last transactions.
 const abortTimeout = 5 * time.Second
 
-// transactions are those of one subtask that have not been committed. Its methods are called on the task's goroutine.
+// transactions are those of one subtask that have not been committed. Its methods other than offer are called on the
+// task's goroutine.
 type transactions struct {
 	base   *Base
 	commit func(context.Context, function.Transaction) error
 
+	mu   sync.Mutex     // guards told, and all against offer
 	all  []*transaction // in order
 	told int            // of all, those that were given to the goroutine
 	last []*transaction // those of the end of input, which no checkpoint or later attempt knows
@@ -109,8 +111,23 @@ func (x *transactions) restore() error {
 	return nil
 }
 
+// completionSource is a task that reports completed checkpoints also while its goroutine is busy.
+type completionSource interface {
+	OnCheckpointCompleted(fn func(checkpoint int64))
+}
+
+// commitWhileBlocked lets commits begin without the task, whose writer may be waiting for a lock that one of them
+// releases. It follows restore.
+func (x *transactions) commitWhileBlocked() {
+	if task, ok := x.base.Op.Task.(completionSource); ok && x.base.Op.Checkpointing {
+		task.OnCheckpointCompleted(func(checkpoint int64) { x.offer(checkpoint) })
+	}
+}
+
 // prepare adds what a writer has prepared for a checkpoint.
 func (x *transactions) prepare(checkpoint int64, prepared []function.Prepared) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	for _, p := range prepared {
 		t := function.Transaction{ID: rand.Text(), Checkpoint: checkpoint, Data: p.Data}
 		x.all = append(x.all, &transaction{Transaction: t, done: make(chan struct{}), durable: p.Durable})
@@ -145,6 +162,8 @@ func (x *transactions) snapshot(w snapshot.Writer) error {
 
 // forget drops the transactions that were committed.
 func (x *transactions) forget() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	for len(x.all) > 0 && x.told > 0 && x.all[0].committed() {
 		x.all[0], x.all = nil, x.all[1:] // Its data may be rows.
 		x.told--
@@ -163,22 +182,37 @@ func (t *transaction) committed() bool {
 
 // begin begins to commit all transactions of a checkpoint and those before it.
 func (x *transactions) begin(checkpoint int64) {
-	for _, t := range x.all[x.told:] {
-		if t.Checkpoint > checkpoint {
-			return
-		}
-		select {
-		case x.queue <- t:
-			x.told++
-		case <-x.life.Done():
-			return
+	for !x.offer(checkpoint) {
+		if x.wait() != nil {
+			return // The goroutine has reported its failure, or the attempt ends.
 		}
 	}
 }
 
+// offer is begin for any goroutine. It never waits, and returns false if the queue had no room for all.
+func (x *transactions) offer(checkpoint int64) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, t := range x.all[x.told:] {
+		if t.Checkpoint > checkpoint {
+			break
+		}
+		select {
+		case x.queue <- t:
+			x.told++
+		default:
+			return false
+		}
+	}
+	return true
+}
+
 // wait waits until all that was begun is committed.
 func (x *transactions) wait() error {
-	for _, t := range x.all[:x.told] {
+	x.mu.Lock()
+	begun := x.all[:x.told]
+	x.mu.Unlock()
+	for _, t := range begun {
 		select {
 		case <-t.done:
 			if t.err != nil {
