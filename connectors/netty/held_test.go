@@ -73,6 +73,8 @@ func TestSubscriberIsNotifiedOfCheckpoints(t *testing.T) {
 	heard := 0
 	c.onBarrier = func() { heard++ } // called under the inbox lock
 	c.connect(r)
+	// A late welcome has the first checkpoint's final line, which would end the wait before a frame has named it.
+	c.until(r, "it has connected", func(*subscription.Received) bool { return true })
 	for checkpoint := range int64(4) {
 		r.write(100)
 		r.snapshot(checkpoint+1, 0).release()
