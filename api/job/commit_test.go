@@ -3,6 +3,7 @@ package job_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ var errEnoughCommits = errors.New("enough commits")
 type lockingWriter struct {
 	ctx      context.Context
 	released chan struct{} // gets a value for each commit
+	each     int           // transactions in a checkpoint
 	prepared int
 	waited   int
 }
@@ -34,11 +36,11 @@ func (w *lockingWriter) Write(*uint64) error {
 }
 
 func (w *lockingWriter) Prepare() ([]stream.Prepared, error) {
-	if w.waited >= 5 {
+	if w.waited >= 5*w.each {
 		return nil, errEnoughCommits
 	}
-	w.prepared++
-	return []stream.Prepared{{Data: []byte("rows")}}, nil
+	w.prepared += w.each
+	return slices.Repeat([]stream.Prepared{{Data: []byte("rows")}}, w.each), nil
 }
 
 func (w *lockingWriter) Commit(ctx context.Context, _ stream.Transaction) error {
@@ -54,21 +56,25 @@ func (w *lockingWriter) Flush() error { return nil }
 func (w *lockingWriter) Close() error { return nil }
 
 func TestASinkCommitsWhileItsWriterWaitsForThatCommit(t *testing.T) {
-	for _, skips := range []bool{false, true} {
+	for _, c := range []struct {
+		parallelism, transactions int
+		skips                     bool
+	}{{1, 1, false}, {1, 1, true}, {3, 1, false}, {1, 1500, false}} { // A task lets only 1,000 commits be pending.
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		_, err := job.Execute(ctx, "locks", func(env *stream.Env) {
-			env.Parallelism(1).Checkpointing(stream.Every(10 * time.Millisecond)).RestartStrategy(stream.NoRestart())
+			env.Parallelism(c.parallelism).RestartStrategy(stream.NoRestart())
+			env.Checkpointing(stream.Every(10 * time.Millisecond))
 			numbers := stream.From(env, datagen.Generate(func(n uint64) uint64 { return n }))
 			sink := stream.To(numbers, func(rt *stream.RuntimeContext) (stream.Writer[uint64], error) {
-				return &lockingWriter{ctx: rt.Context(), released: make(chan struct{})}, nil
+				return &lockingWriter{ctx: rt.Context(), released: make(chan struct{}, 1<<20), each: c.transactions}, nil
 			})
-			if skips {
+			if c.skips {
 				sink.OnError(stream.Skip)
 			}
 		})
 		cancel()
 		if err == nil || !strings.Contains(err.Error(), errEnoughCommits.Error()) {
-			t.Errorf("with skips=%v, the job has ended with %v, want %v", skips, err, errEnoughCommits)
+			t.Errorf("with %+v, the job has ended with %v, want %v", c, err, errEnoughCommits)
 		}
 	}
 }

@@ -25,6 +25,7 @@
 //	overtake       lets outputs send without credits while a barrier waits
 //	heapguard      holds the tasks of a worker that is over its memory, and names the largest holder
 //	activity       tells whether a task has changed since its last checkpoint
+//	completion     reports a completed checkpoint also while the task is blocked
 //	flowcontrol    pauses sources while a sink waits for a checkpoint
 //	flush          has the sources of a job read all input that is committed now
 package engine

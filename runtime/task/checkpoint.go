@@ -66,20 +66,7 @@ func (t *Task) CheckpointStored(checkpoint int64, held bool) {
 // stop-with-savepoint and the task ends. The call does not block and is safe from any goroutine.
 func (t *Task) CheckpointCompleted(checkpoint int64, stop bool) {
 	t.event(func() { t.completed(checkpoint, stop) })
-	t.mu.Lock()
-	listeners := t.onCompleted
-	t.mu.Unlock()
-	for _, listener := range listeners {
-		listener(checkpoint)
-	}
-}
-
-// OnCheckpointCompleted has fn called by CheckpointCompleted itself, and so also while the task is blocked in an
-// operator. fn must not block.
-func (h handle) OnCheckpointCompleted(fn func(checkpoint int64)) {
-	h.t.mu.Lock()
-	defer h.t.mu.Unlock()
-	h.t.onCompleted = append(h.t.onCompleted, fn)
+	t.completions.Notify(checkpoint)
 }
 
 // CheckpointAborted reports a failed checkpoint. The call does not block and is safe from any goroutine.

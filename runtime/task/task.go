@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/control/epoch"
+	"github.com/flink-go/flink-go/internal/engine/completion"
 	"github.com/flink-go/flink-go/internal/engine/drops"
 	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 	"github.com/flink-go/flink-go/internal/engine/masking"
@@ -63,7 +64,8 @@ type Task struct {
 	canceled        bool
 	deferFailures   bool  // halted for a savepoint, so network failures are deferred
 	deferredFailure error // the first deferred failure
-	onCompleted     []func(checkpoint int64)
+
+	completions completion.Listeners
 
 	// Only the task's goroutine uses the fields below.
 	operatorChain

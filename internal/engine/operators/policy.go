@@ -100,13 +100,6 @@ type guarding struct {
 // loggedRejects bounds what a subtask logs of an operator's failed records.
 const loggedRejects = 10
 
-// OnCheckpointCompleted implements completionSource.
-func (g *guarding) OnCheckpointCompleted(fn func(checkpoint int64)) {
-	if task, ok := g.Task.(completionSource); ok {
-		task.OnCheckpointCompleted(fn)
-	}
-}
-
 // Fail implements operator.Task.
 func (g *guarding) Fail(err error) {
 	if g.inside {

@@ -10,6 +10,7 @@ import (
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/engine/activity"
+	"github.com/flink-go/flink-go/internal/engine/completion"
 	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/engine/records"
 )
@@ -163,12 +164,14 @@ func (n *sinkOperator) Open() error {
 	// A refill, whose restore may drop state, reads the target once all tasks run. The commits must be in it by then.
 	edited := n.base.Op.Restored != nil && n.base.Op.Restored.AllowNonRestored
 	if err == nil && (!n.base.Op.Checkpointing || n.base.Op.FinalCommit != nil || edited) {
-		err = n.txs.wait() // the task may end without a record, or an End, and waits for no checkpoint
+		err = n.txs.wait(0) // the task may end without a record, or an End, and waits for no checkpoint
 	}
 	if err != nil {
 		return n.base.Failed("open sink", err)
 	}
-	n.txs.commitWhileBlocked()
+	if n.base.Op.Checkpointing { // The writer may block the task until a commit releases a lock.
+		completion.Listen(n.base.Op.Task.Context(), n.txs.begin)
+	}
 	return nil
 }
 
@@ -371,10 +374,12 @@ func (n *sinkOperator) Snapshot(w snapshot.Writer, b *operator.Barrier) error {
 func (n *sinkOperator) CheckpointCompleted(checkpoint int64) error {
 	if n.tx != nil {
 		n.txs.begin(checkpoint)
+		pending := maxPendingCommits
 		if n.last || n.stop != 0 && checkpoint >= n.stop {
-			if err := n.txs.wait(); err != nil {
-				return n.base.Failed(fmt.Sprintf("commit checkpoint %d", checkpoint), err)
-			}
+			pending = 0
+		}
+		if err := n.txs.wait(pending); err != nil {
+			return n.base.Failed(fmt.Sprintf("commit checkpoint %d", checkpoint), err)
 		}
 	}
 	return function.Completed(n.base.Runtime, checkpoint, n.object)

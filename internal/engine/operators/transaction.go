@@ -28,20 +28,22 @@ const (
 // abortTimeout is how long a subtask that ends waits for the abort of its last transactions.
 const abortTimeout = 5 * time.Second
 
-// transactions are those of one subtask that have not been committed. Its methods other than offer are called on the
-// task's goroutine.
+// transactions are those of one subtask that have not been committed. They belong to the task's goroutine, except
+// that work runs on its own, and that any goroutine may call begin.
 type transactions struct {
 	base   *Base
 	commit func(context.Context, function.Transaction) error
 
-	mu   sync.Mutex     // guards told, and all against offer
-	all  []*transaction // in order
-	told int            // of all, those that were given to the goroutine
+	mu    sync.Mutex     // guards the next three fields; the task, which alone changes all, reads it unlocked
+	all   []*transaction // in order
+	told  int            // of all, those that the goroutine may commit
+	taken int            // of those, the ones that it has taken
+
 	last []*transaction // those of the end of input, which no checkpoint or later attempt knows
 
 	life    context.Context // of the goroutine
 	stop    context.CancelCauseFunc
-	queue   chan *transaction
+	wake    chan struct{} // has room for the one signal that is needed
 	running sync.WaitGroup
 }
 
@@ -69,11 +71,11 @@ func (t *transaction) secure(ctx context.Context) error {
 	return nil
 }
 
-// committing bounds how many transactions wait for the goroutine before the task does.
-const committing = 1000
+// maxPendingCommits bounds how many transactions wait for the goroutine before the task does.
+const maxPendingCommits = 1000
 
 func newTransactions(b *Base, commit func(context.Context, function.Transaction) error) *transactions {
-	x := &transactions{base: b, commit: commit, queue: make(chan *transaction, committing)}
+	x := &transactions{base: b, commit: commit, wake: make(chan struct{}, 1)}
 	x.life, x.stop = context.WithCancelCause(b.Op.Task.Context())
 	x.running.Go(x.work) // ends when close ends its context
 	return x
@@ -109,19 +111,6 @@ func (x *transactions) restore() error {
 	slices.SortStableFunc(x.all, func(a, b *transaction) int { return cmp.Compare(a.Checkpoint, b.Checkpoint) })
 	x.begin(op.Restored.Final())
 	return nil
-}
-
-// completionSource is a task that reports completed checkpoints also while its goroutine is busy.
-type completionSource interface {
-	OnCheckpointCompleted(fn func(checkpoint int64))
-}
-
-// commitWhileBlocked lets commits begin without the task, whose writer may be waiting for a lock that one of them
-// releases. It follows restore.
-func (x *transactions) commitWhileBlocked() {
-	if task, ok := x.base.Op.Task.(completionSource); ok && x.base.Op.Checkpointing {
-		task.OnCheckpointCompleted(func(checkpoint int64) { x.offer(checkpoint) })
-	}
 }
 
 // prepare adds what a writer has prepared for a checkpoint.
@@ -164,9 +153,10 @@ func (x *transactions) snapshot(w snapshot.Writer) error {
 func (x *transactions) forget() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for len(x.all) > 0 && x.told > 0 && x.all[0].committed() {
+	for x.taken > 0 && x.all[0].committed() {
 		x.all[0], x.all = nil, x.all[1:] // Its data may be rows.
 		x.told--
+		x.taken--
 	}
 }
 
@@ -180,37 +170,23 @@ func (t *transaction) committed() bool {
 	}
 }
 
-// begin begins to commit all transactions of a checkpoint and those before it.
+// begin begins to commit all transactions of a checkpoint and those before it. It never waits.
 func (x *transactions) begin(checkpoint int64) {
-	for !x.offer(checkpoint) {
-		if x.wait() != nil {
-			return // The goroutine has reported its failure, or the attempt ends.
-		}
-	}
-}
-
-// offer is begin for any goroutine. It never waits, and returns false if the queue had no room for all.
-func (x *transactions) offer(checkpoint int64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for _, t := range x.all[x.told:] {
-		if t.Checkpoint > checkpoint {
-			break
-		}
+	for x.told < len(x.all) && x.all[x.told].Checkpoint <= checkpoint {
+		x.told++
 		select {
-		case x.queue <- t:
-			x.told++
+		case x.wake <- struct{}{}:
 		default:
-			return false
 		}
 	}
-	return true
 }
 
-// wait waits until all that was begun is committed.
-func (x *transactions) wait() error {
+// wait waits until at most pending of the commits that were begun remain.
+func (x *transactions) wait(pending int) error {
 	x.mu.Lock()
-	begun := x.all[:x.told]
+	begun := x.all[:max(x.told-pending, 0)]
 	x.mu.Unlock()
 	for _, t := range begun {
 		select {
@@ -228,24 +204,43 @@ func (x *transactions) wait() error {
 
 // work commits one transaction after the other.
 func (x *transactions) work() {
-	for {
+	for t := x.next(); t != nil; t = x.next() {
+		t.err = x.try(t.Transaction)
+		close(t.done)
+		if t.err == nil {
+			x.base.Op.Task.Run(x.forget) // This also wakes a task that has ended and waits for it.
+			continue
+		}
+		if x.life.Err() == nil {
+			x.base.Op.Task.Run(func() { x.base.Fail(t.err) })
+			x.stop(t.err)
+		}
+		return // those behind it keep their order
+	}
+}
+
+// next waits for a transaction to commit, and returns nil when the attempt ends.
+func (x *transactions) next() *transaction {
+	for x.life.Err() == nil {
+		if t := x.take(); t != nil {
+			return t
+		}
 		select {
-		case t := <-x.queue:
-			t.err = x.try(t.Transaction)
-			close(t.done)
-			if t.err == nil {
-				x.base.Op.Task.Run(x.forget) // This also wakes a task that has ended and waits for it.
-				continue
-			}
-			if x.life.Err() == nil {
-				x.base.Op.Task.Run(func() { x.base.Fail(t.err) })
-				x.stop(t.err)
-			}
-			return // those behind it keep their order
+		case <-x.wake:
 		case <-x.life.Done():
-			return
 		}
 	}
+	return nil
+}
+
+func (x *transactions) take() *transaction {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.taken == x.told {
+		return nil
+	}
+	x.taken++
+	return x.all[x.taken-1]
 }
 
 // try commits until it has succeeded or no retry is left.
@@ -292,7 +287,7 @@ func (x *transactions) end(prepared []function.Prepared) error {
 		return nil
 	}
 	x.begin(math.MaxInt64)
-	return x.wait()
+	return x.wait(0)
 }
 
 // abortLast rolls back what end has prepared and nobody will commit. It follows close.
