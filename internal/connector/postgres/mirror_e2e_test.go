@@ -334,16 +334,36 @@ func TestDuplicatesOfAPreparedTransactionBecomeDeadLetters(t *testing.T) {
 			records = append(records, account{id - 249, "again", id})
 		}
 	}
-	var letters atomic.Int64
-	must(t, run(t, func(env *stream.Env) {
-		env.Parallelism(1).Checkpointing(stream.Every(10 * time.Millisecond)).RestartStrategy(stream.NoRestart())
-		sink := stream.To(stream.From(env, collection.From(records)), Append[account](db.dsn, "accounts", ExactlyOnce("a")))
-		stream.ForEach(lettersOf[account](sink), func(string) error { letters.Add(1); return nil })
-	}))
-	db.want(`SELECT count(*) FROM accounts WHERE owner = 'first'`, "10000")
-	if n := letters.Load(); n != 40 {
-		t.Errorf("%d dead letters, want 40", n)
+	for _, parallelism := range []int{1, 3} {
+		db.exec(`TRUNCATE accounts`)
+		var letters atomic.Int64
+		must(t, run(t, func(env *stream.Env) {
+			env.Parallelism(1).Checkpointing(stream.Every(10 * time.Millisecond)).RestartStrategy(stream.NoRestart())
+			rows := stream.From(env, collection.From(records))
+			if parallelism > 1 {
+				rows = stream.KeyBy(rows, func(a account) int64 { return a.ID }).Stream()
+			}
+			sink := stream.To(rows, Append[account](db.dsn, "accounts", ExactlyOnce("a"))).Parallelism(parallelism)
+			stream.ForEach(lettersOf[account](sink), func(string) error { letters.Add(1); return nil })
+		}))
+		db.want(`SELECT count(*) FROM accounts WHERE owner = 'first'`, "10000")
+		if n := letters.Load(); n != 40 {
+			t.Errorf("%d dead letters of %d subtasks, want 40", n, parallelism)
+		}
 	}
+}
+
+func TestSubtasksThatBlockEachOtherNameTheRemedy(t *testing.T) {
+	db := newDatabase(t, `CREATE TABLE accounts (id bigint PRIMARY KEY, owner text, balance bigint)`)
+	err := run(t, func(env *stream.Env) {
+		env.Parallelism(1).Checkpointing(stream.Every(time.Hour)).RestartStrategy(stream.NoRestart())
+		rows := stream.Broadcast(stream.From(env, collection.From([]account{{1, "each subtask", 0}})))
+		stream.To(rows, Append[account](db.dsn+" lock_timeout=200", "accounts", ExactlyOnce("a"))).Parallelism(2)
+	})
+	if err == nil || !strings.Contains(err.Error(), "use KeyBy on that key") {
+		t.Errorf("the job has ended with %v, want the advice to use KeyBy", err)
+	}
+	db.want(`SELECT count(*) FROM accounts`, "0")
 }
 
 func lettersOf[T any](sink *stream.StreamSink) *stream.Stream[string] {

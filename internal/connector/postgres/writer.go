@@ -147,9 +147,19 @@ func (w *writer) lose(err error) error {
 		if w.inBatches && (rejectsRow(err) || errors.Is(err, errNotText)) {
 			w.err = fmt.Errorf("%w; to go on without such rows, set 'table.exec.dead-letter-table'", w.err)
 		}
+		if w.mayWaitForSibling(err) {
+			w.err = fmt.Errorf("%w; with exactly once, subtasks that write the same unique key block each other: %s",
+				w.err, w.config.wording("use KeyBy on that key before the sink", "set 'sink.parallelism' to 1"))
+		}
 		w.rt.Run(func() { w.rt.Fail(w.err) })
 	}
 	return w.err
+}
+
+// mayWaitForSibling tells whether err can come from a lock that another subtask holds until the next checkpoint.
+func (w *writer) mayWaitForSibling(err error) bool {
+	code := sqlState(err)
+	return w.config.exactlyOnce != "" && w.rt.Parallelism() > 1 && (code == lockNotAvailable || code == deadlockDetected)
 }
 
 // BorrowsRecords implements stream.BorrowingWriter.
