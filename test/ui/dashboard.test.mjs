@@ -18,7 +18,7 @@ let failed; // id of a job that has failed
 
 before(async () => {
   browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--no-sandbox", "--disable-dev-shm-usage"], timeout: patience });
-  await cluster.start();
+  await cluster.start("s3.endpoint: http://127.0.0.1:1", "s3.access-key: dummy-key", "s3.secret-key: dummy-secret");
   running = await cluster.submit();
   failed = await cluster.submit("-fail", "100");
   await cluster.inState(running, "RUNNING");
@@ -722,6 +722,7 @@ test("JobManager: configuration, environment, logs, goroutines, also of one that
     await page.getByLabel(/^Only what differs on \S+ or /).press("Space");
     await row(page, "env.log.level").waitFor({ state: "detached" });
     assert.equal(await row(page, "high-availability.raft.id").getByText(/^(\S+): \1$/).count(), 2);
+    await shows(page, row(page, "s3.secret-key"), "secrets are not compared");
     await screenshot(page, "jobmanager-differences");
     const leader = await until("a leader", async () => (await cluster.get("/registry")).leader);
     const follower = cluster.jobManagers.find((m) => m.id !== leader.member);
@@ -1112,6 +1113,34 @@ INSERT INTO ${name} SELECT sensor FROM ticks`);
   }, { expected: ["502", "504"] });
   assert.equal((await jobs()).length, 1);
   await cluster.cli("cancel", "-m", cluster.url, (await jobs())[0].jid);
+});
+
+test("sql: Run asks before it repeats a CREATE TABLE AS, also when the tab's storage is full", async () => {
+  await visit("sql-full", "sql", async (page) => {
+    await page.evaluate(() => {
+      for (let size = 1 << 24, filler = ""; size > 0; size >>= 1) {
+        try {
+          sessionStorage.setItem("filler", filler + "x".repeat(size));
+          filler += "x".repeat(size);
+        } catch {} // Half as much may still fit.
+      }
+    });
+    let statements = 0;
+    await page.route(/\/statements$/, (route) => (statements++, route.fulfill({ status: 504 })));
+    const run = page.getByRole("button", { name: "Run", exact: true });
+    const defines = "CREATE TABLE t (a INT, b AS a + 1) COMMENT ' AS ' WITH ('connector' = 'blackhole')";
+    const writes = "create table t with ('connector' = 'blackhole') as select 1";
+    for (const [i, script] of [defines, defines, writes].entries()) {
+      await writeScript(page, script);
+      await run.click();
+      await until("the statement is sent", () => statements === i + 1);
+      await shows(page, page.getByRole("region", { name: "Result" }).getByRole("alert"), "(HTTP 504)");
+    }
+    await run.click();
+    await dialog(page).getByText("This statement may have already submitted a job").waitFor();
+    await confirm(page, "Go back");
+    assert.equal(statements, 3);
+  }, { expected: ["504"] });
 });
 
 test("sql: a job shows its script, and is upgraded after a report on its state", async () => {

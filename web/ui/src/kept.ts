@@ -3,8 +3,23 @@ const key = "signed out";
 const latest = () => localStorage.getItem(key) ?? "never";
 const isStale = () => sessionStorage.getItem(key) !== latest();
 
+// What does not fit into the storage lasts until the page is loaded again.
+const overflow = new Map<string, string>();
+
+export const recall = (name: string) => overflow.get(name) ?? sessionStorage.getItem(name);
+
+export function keep(name: string, value: string) {
+  try {
+    sessionStorage.setItem(name, value);
+    overflow.delete(name);
+  } catch {
+    overflow.set(name, value);
+  }
+}
+
 // clear also covers what the page writes before it is gone.
 function clear() {
+  overflow.clear();
   sessionStorage.clear();
   window.addEventListener("pagehide", () => sessionStorage.clear());
 }

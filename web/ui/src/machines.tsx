@@ -223,7 +223,10 @@ function Configuration({ of, others }: { of: Config; others: string[] }) {
     key, compared.filter((id) => theirs[id]![key] !== own[key]).map((id) => `${id}: ${theirs[id]![key] ?? "not set"}`),
   ]));
   const differing = keys.filter((key) => notes.get(key)!.length > 0);
-  const shown = Object.fromEntries((only ? differing : keys).map((key) => [key, own[key] ?? "not set"]));
+  const hidden = keys.filter((key) => compared.length > 0 && own[key]?.includes("******") && !differing.includes(key));
+  hidden.forEach((key) => notes.set(key, ["may differ: secrets are not compared"]));
+  const listed = keys.filter((key) => !only || notes.get(key)!.length > 0);
+  const shown = Object.fromEntries(listed.map((key) => [key, own[key] ?? "not set"]));
   return (
     <>
       {compared.length > 0 && (

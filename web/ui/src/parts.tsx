@@ -5,6 +5,7 @@ import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import type { Counts, IO } from "./api";
 import { bytes, percent, time } from "./format";
+import { keep, recall } from "./kept";
 
 export const State = ({ of, pill }: { of: string; pill?: boolean }) => <span class={`state ${of} ${pill ? "pill" : ""}`}>{of}</span>;
 
@@ -224,8 +225,8 @@ export const LoadLegend = ({ note }: { note?: string }) => (
 // useRemembered is a state that lasts as long as the browser's tab, through reloads and visits to other pages.
 export function useRemembered<T>(key: string, initial: T): [T, (value: T) => void] {
   const [, redraw] = useState<T>();
-  const kept = sessionStorage.getItem(key);
-  const set = (value: T) => (sessionStorage.setItem(key, JSON.stringify(value)), redraw(value));
+  const kept = recall(key);
+  const set = (value: T) => (keep(key, JSON.stringify(value)), redraw(value));
   return [kept === null ? initial : (JSON.parse(kept) as T), set];
 }
 

@@ -4,6 +4,7 @@ import { operate, Refused, send, usePoll, type Features } from "./api";
 import { Dialog } from "./dialog";
 import type { Editor } from "./editor";
 import { execute, maxRows, type Checked, type Result } from "./gateway";
+import { keep, recall } from "./kept";
 import { Problem, Unbroken } from "./parts";
 import { fateOf, inserts, setFate, statementAt, type Fate } from "./statements";
 
@@ -11,7 +12,7 @@ const checkDelay = 400; // milliseconds after the last key
 const pageRows = 100;
 
 // The draft may have secrets, so it ends with the browser's tab, or a sign-out.
-const draft = { key: "sql", read: () => sessionStorage.getItem(draft.key) ?? "" };
+const draft = { key: "sql", read: () => recall(draft.key) ?? "" };
 
 export const useScript = (job: string | null) => usePoll<{ script: string }>(job && `/jobs/${job}/script`, 5000);
 
@@ -118,7 +119,7 @@ function Workbench({ job, initial }: { job: string; initial: string }) {
 
   useEffect(() => {
     if (!job) {
-      sessionStorage.setItem(draft.key, text);
+      keep(draft.key, text);
     }
     const stop = new AbortController();
     const check = async () => {
