@@ -212,6 +212,29 @@ func (c *Catalog) Create(ctx context.Context, name Name, d Definition) (*Table, 
 	return c.Load(ctx, name) // Only that may ask for keys, since a refusal would come after the table is created.
 }
 
+// CreateOrLoad creates a table and its namespace, or loads the table that another client creates at the same time.
+// The loser of that race can get a server error before the winner's table is visible, so it tries again.
+func (c *Catalog) CreateOrLoad(ctx context.Context, name Name, d Definition) (table *Table, err error) {
+	err = withRetries(ctx, func() error {
+		var namespaceErr error
+		if _, err := c.Namespace(ctx, name.Namespace); errors.Is(err, ErrNotFound) {
+			namespaceErr = c.CreateNamespace(ctx, name.Namespace, nil)
+		}
+		var createErr, loadErr error
+		if table, createErr = c.Create(ctx, name, d); createErr == nil {
+			return nil
+		}
+		switch table, loadErr = c.Load(ctx, name); {
+		case loadErr == nil:
+			return nil
+		case errors.Is(createErr, ErrNotFound):
+			return cmp.Or(namespaceErr, createErr)
+		}
+		return createErr
+	})
+	return table, err
+}
+
 func mentions(err error, word string) bool {
 	return strings.Contains(strings.ToLower(err.Error()), word)
 }

@@ -205,18 +205,7 @@ func (t *target) create(ctx context.Context) (*iceberg.Table, error) {
 	d := t.Definition
 	d.Properties = map[string]string{"write.metadata.delete-after-commit.enabled": "true"}
 	maps.Copy(d.Properties, t.Properties)
-	_, err := t.catalog.Namespace(ctx, t.Table.Namespace)
-	if errors.Is(err, iceberg.ErrNotFound) {
-		// Catalogs answer in many ways when another subtask was faster, so Create decides.
-		_ = t.catalog.CreateNamespace(ctx, t.Table.Namespace, nil)
-	}
-	created, err := t.catalog.Create(ctx, t.Table, d)
-	if err != nil {
-		if theirs, loadErr := t.catalog.Load(ctx, t.Table); loadErr == nil {
-			return theirs, nil
-		}
-	}
-	return created, err
+	return t.catalog.CreateOrLoad(ctx, t.Table, d)
 }
 
 // check refuses a table that cannot be written, and finds its key.
