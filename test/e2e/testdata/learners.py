@@ -36,7 +36,7 @@ def clusters(name, rows, k):
 
 
 class WithoutOvershoot(linear_model.LinearRegression):
-    """River's regression, with the rate of each step limited as docs/design/sql-semantics.md says."""
+    """River's regression, with the rate of each step limited as docs/sql-rules.md says."""
 
     def learn_one(self, x, y):
         rate = min(0.01, 1 / (2 * (1 + sum(z * z for z in x.values()))))
