@@ -43,6 +43,8 @@ func TestOpenSearch(t *testing.T) {
 	t.Run("types", testSearchedTypes)
 	t.Run("indexes", testKindsOfIndexes)
 	t.Run("rejections", testRejectedDocuments)
+	t.Run("blame", testOnlyBadRowsAreDeadLetters)
+	t.Run("large_numbers", testLargeNumbersAreSearchedExactly)
 	t.Run("guesses", testGuessedFields)
 	t.Run("taken_over", testIndexOfOtherWriters)
 	t.Run("mirror", testMirrorToAnIndex)
@@ -249,4 +251,41 @@ func testIndexAfterCrashes(t *testing.T) {
 		search.Call(t, "POST /_bulk", string(body))
 	}
 	wantDocuments(t, "changes", fmt.Sprint(want))
+}
+
+func testOnlyBadRowsAreDeadLetters(t *testing.T) {
+	insert := func(index, values string) string {
+		return "CREATE TABLE t (s STRING)" + inIndex(t, index) + "CREATE TABLE letters (error STRING)" +
+			inIndex(t, "blamed") + "SET 'table.exec.dead-letter-table' = 'letters'; INSERT INTO t VALUES " + values
+	}
+	search.Call(t, "PUT /piped", `{"settings": {"default_pipeline": "numbers"}}`)
+	wantError(t, insert("piped", "('1')"), "pipeline with id [numbers] does not exist")
+	search.Call(t, "PUT /aliased", `{"aliases": {"unwritable": {"is_write_index": false}}}`)
+	wantError(t, insert("unwritable", "('1')"), "no write index")
+
+	search.Call(t, "PUT /_ingest/pipeline/numbers", `{"processors": [{"convert": {"field": "s", "type": "integer"}},
+		{"set": {"field": "_id", "value": "{{s}}"}}]}`)
+	run(t, insert("piped", "('1'), ('x'), ('1'), ('2')"))
+	wantDocuments(t, "piped", `map[piped/1:{"s":1} piped/2:{"s":2}]`)
+	search.Call(t, "PUT /terms", `{"mappings": {"properties": {"s": {"type": "keyword"}}}}`)
+	run(t, insert("terms", "(REPEAT('x', 40000))"))
+	letters := search.Documents(t, "blamed")
+	if len(letters) != 2 {
+		t.Errorf("the dead letters are %v", letters)
+	}
+}
+
+func testLargeNumbersAreSearchedExactly(t *testing.T) {
+	table := "CREATE TABLE t (id DECIMAL(20, 0), wide DECIMAL(30, 0))" + inIndex(t, "large")
+	run(t, table+`INSERT INTO t SELECT CAST(s AS DECIMAL(20, 0)), CAST(s AS DECIMAL(30, 0))
+		FROM (VALUES ('18446744073709551615'), ('18446744073709551610')) AS v (s)`)
+	search.Documents(t, "large")
+	for _, query := range []string{"id:18446744073709551615", "id:18446744073709551610",
+		"wide.keyword:18446744073709551610"} {
+		got := search.Call(t, "GET /large/_count?filter_path=count&q="+query, "")
+		if got != `{"count":1}` {
+			t.Errorf("%s: got %s", query, got)
+		}
+	}
+	wantError(t, table+"INSERT INTO t VALUES (-1, -1)", "maps the field as double")
 }

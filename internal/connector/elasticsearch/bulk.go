@@ -21,7 +21,27 @@ var keyFaults = []string{tooManyFields, "must be of type object", "as object, bu
 // documentFaults are the types of errors that are about a document, and not about its index.
 var documentFaults = []string{
 	"mapper_parsing_exception", "document_parsing_exception", "strict_dynamic_mapping_exception", "mapper_exception",
-	"illegal_argument_exception",
+}
+
+// argumentFaults are parts of those reasons for an illegal_argument_exception that are about a document. The type is
+// also the answer to all documents if an ingest pipeline is missing, or if an alias has no write index.
+var argumentFaults = []string{
+	tooManyFields, "Limit of mapping depth", "Limit of nested", "immense term", "DocValuesField", "startOffset must be",
+	"mapper [", "can't merge a non object mapping", "Field name [", "failed to parse", "data stream timestamp field",
+	"the document timestamp", "Error extracting",
+}
+
+// blamesDocument also counts a document on which a processor of an ingest pipeline has failed.
+func (f *failure) blamesDocument() bool {
+	if f.Cause.Type != "illegal_argument_exception" {
+		return slices.Contains(documentFaults, f.Cause.Type)
+	}
+	return f.Cause.Header.Processor != nil || f.mentions(argumentFaults...)
+}
+
+func (f *failure) mentions(texts ...string) bool {
+	reasons := f.Cause.Reason + "\n" + f.Cause.Inner.Reason
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(reasons, text) })
 }
 
 // send returns when the server has taken or rejected some actions. No two can change one document, so their order and
@@ -75,6 +95,10 @@ func (w *writer) settle(i int, f *failure) (next int, _ error) {
 	if a.foreign && (f.Status == http.StatusConflict || w.rejects(f)) {
 		return -1, nil
 	}
+	if !w.Keyed && f.Status == http.StatusConflict && f.mentions("document already exists") {
+		w.rt.Counter("numDuplicateDocuments").Add(1) // The server has derived the ID from the row, and has it already.
+		return -1, nil
+	}
 	if stored, ok := f.conflicting(); ok && a.rivals < maxRivals {
 		a.rivals++
 		if w.version, ok = w.version.overtake(stored, w.marks, time.Now()); ok {
@@ -102,15 +126,17 @@ func (f *failure) isWriteBlock() bool {
 // for an index that was closed or made read-only for good.
 func (w *writer) rejects(f *failure) bool {
 	isReadOnly := f.Cause.Type == blocked && strings.Contains(f.Cause.Reason, "FORBIDDEN/5/") // index.blocks.read_only
-	return f.Status == http.StatusBadRequest && slices.Contains(documentFaults, f.Cause.Type) ||
+	return f.Status == http.StatusBadRequest && f.blamesDocument() ||
 		w.Dynamic && (isReadOnly || f.Cause.Type == "index_closed_exception")
 }
 
 func (w *writer) rejectAction(a *action, f *failure) error {
 	err := fmt.Errorf("the server rejects the document {%s}: %w", a.address, f)
-	if slices.ContainsFunc(keyFaults, func(text string) bool { return strings.Contains(f.Error(), text) }) {
+	if f.mentions(keyFaults...) {
 		err = fmt.Errorf("%w; if a map has many keys, or keys with dots, write to a new index that maps it as "+
 			"flat_object (OpenSearch) or flattened (Elasticsearch)", err)
+	} else if f.mentions("of type [unsigned_long]") {
+		err = fmt.Errorf("%w; for negative or larger numbers, write to a new index that maps the field as double", err)
 	}
 	return w.reject(a.reject, err)
 }

@@ -69,6 +69,9 @@ type failure struct {
 	Cause  struct {
 		Type, Reason string
 		Inner        struct{ Reason string } `json:"caused_by"`
+		Header       struct {
+			Processor any `json:"processor_type"`
+		}
 	} `json:"error"`
 }
 
