@@ -281,6 +281,8 @@ func (c *Cluster) explain(err error) error {
 	}
 	hint := ""
 	switch {
+	case isThrottledLogin(err):
+		hint = "the broker limits the rate of logins: lower the parallelism, or use larger brokers: "
 	case isAuthentication(err):
 		s := cmp.Or(c.SASL, &SASL{})
 		hint = fmt.Sprintf("authentication failed with mechanism %q and user %q: check Cluster.SASL and its secret: ",

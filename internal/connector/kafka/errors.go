@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +32,8 @@ const (
 	patience = 30 * time.Second
 	// firstContact is the patience with brokers that have never answered, whose address may be wrong.
 	firstContact = 10 * time.Second
+	// loginPatience is that with a broker which throttles logins. The smallest ones take four in a second.
+	loginPatience = time.Minute
 	// topicDelay is how long a missing topic is awaited, unless the controller says that it exists.
 	topicDelay = 3 * time.Second
 	// warnAfterFailures requests in a row for a partition take longer than a leader election does.
@@ -43,8 +46,22 @@ func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
+// isThrottledLogin tells whether Amazon MSK has too many logins at once. It sends the code of a wrong password.
+func isThrottledLogin(err error) bool {
+	return errors.Is(err, kerr.SaslAuthenticationFailed) && strings.Contains(err.Error(), "Too many connects")
+}
+
+// pauseAfter spreads throttled logins over the next seconds, because all subtasks log in at once.
+func pauseAfter(err error, tries int) time.Duration {
+	if isThrottledLogin(err) {
+		return time.Second + rand.N(time.Second<<min(tries, 2))
+	}
+	return backoff(tries)
+}
+
 func isAuthentication(err error) bool {
-	return isAny(err, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState)
+	return !isThrottledLogin(err) &&
+		isAny(err, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism, kerr.IllegalSaslState)
 }
 
 func isDenied(err error) bool {
@@ -60,7 +77,7 @@ func isMisconfigured(err error) bool {
 // isTransient tells whether waiting may cure an error. Network errors count, whatever their kind.
 func isTransient(err error) bool {
 	if e, ok := errors.AsType[*kerr.Error](err); ok {
-		return e.Retriable || errors.Is(e, kerr.ConcurrentTransactions)
+		return e.Retriable || errors.Is(e, kerr.ConcurrentTransactions) || isThrottledLogin(err)
 	}
 	return !isMisconfigured(err) && !stream.IsPermanent(err)
 }
@@ -102,7 +119,8 @@ func mayHaveMoved(err error) bool {
 func repeatBriefly(ctx context.Context, passes func(error) bool, step func() error) error {
 	for start, tries := time.Now(), 0; ; tries++ {
 		err := step()
-		if err == nil || !passes(err) || time.Since(start) > requestTimeout || retry.Sleep(ctx, backoff(tries)) != nil {
+		if err == nil || !passes(err) || time.Since(start) > requestTimeout ||
+			retry.Sleep(ctx, pauseAfter(err, tries)) != nil {
 			return err
 		}
 	}
@@ -129,13 +147,15 @@ func persistFor(ctx context.Context, patience time.Duration, step func(context.C
 		limit := patience
 		if errors.Is(err, errNoTopic) {
 			limit = topicDelay
+		} else if isThrottledLogin(err) {
+			limit = max(limit, loginPatience)
 		} else if err == nil || !isTransient(err) {
 			return err
 		}
 		if time.Since(start) > limit {
 			return err
 		}
-		if err := retry.Sleep(ctx, backoff(tries)); err != nil {
+		if err := retry.Sleep(ctx, pauseAfter(err, tries)); err != nil {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,6 +38,9 @@ type guarded struct {
 	logins  []string
 }
 
+// throttled is the verdict on a login that Amazon MSK would refuse for coming too soon.
+const throttled = "throttled"
+
 func guard(t *testing.T, mechanism string, judge func(first []byte) string, consent string) *guarded {
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
 	if err != nil {
@@ -53,6 +57,8 @@ func guard(t *testing.T, mechanism string, judge func(first []byte) string, cons
 			response, who := r.ResponseKind().(*kmsg.SASLAuthenticateResponse), judge(r.SASLAuthBytes)
 			if response.SASLAuthBytes = []byte(consent); who == "" {
 				response.ErrorCode = kerr.SaslAuthenticationFailed.Code
+			} else if who == throttled {
+				response.ErrorCode, response.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new("[1]: Too many connects")
 			}
 			g.mu.Lock()
 			defer g.mu.Unlock()
@@ -242,5 +248,15 @@ func TestIAMProperties(t *testing.T) {
 		if calls := strings.Join(slices.Compact(sts.Calls()), ", "); !strings.Contains(got, c.want) || calls != c.call {
 			t.Errorf("%+v: got %s after %q", c, got, calls)
 		}
+	}
+}
+
+func TestThrottledLoginsAreRepeated(t *testing.T) {
+	var logins atomic.Int64
+	g := guard(t, "PLAIN", func([]byte) string { return []string{"app", throttled}[logins.Add(1)%2] }, "")
+	login := []string{"sasl.mechanism=PLAIN", `sasl.jaas.config=PlainLoginModule required username="app" password="p";`}
+	got := g.read(t, login...)
+	if got != "[app, throttled]" {
+		t.Errorf("got %s", got)
 	}
 }
