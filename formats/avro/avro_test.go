@@ -220,3 +220,9 @@ func TestRegistryFailuresAreNotBadMessages(t *testing.T) {
 		t.Errorf("the password is in %q", err)
 	}
 }
+
+func TestAnUnreadableSchemaMakesNoMessageBad(t *testing.T) {
+	server, registry := startRegistry(t)
+	server.SeedSchema("orders-value", 1, 1, sr.Schema{Schema: `{"type": "Unknown"}`})
+	wantError(t, decoderOf(t, Confluent[line](registry, ""))([]byte{0, 0, 0, 0, 1, 0}, new(line)), true, "writer schema 1")
+}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/schemaregistry"
+	"github.com/flink-go/flink-go/internal/connector/shared/schemaref"
 	"github.com/flink-go/flink-go/internal/format/avrowire"
 )
 
@@ -172,10 +173,11 @@ func parseStored(ctx context.Context, client *schemaregistry.Client, stored sr.S
 		return err
 	})
 	if errors.As(err, new(avrowire.OtherTypeError)) {
-		err = fmt.Errorf("%w: %w", formats.ErrOtherType, err)
+		return nil, fmt.Errorf("%w: %w", formats.ErrOtherType, err)
 	}
 	if err != nil {
-		return nil, err
+		return nil, schemaref.Unavailable(err)
 	}
-	return newSchema(parsed)
+	s, err := newSchema(parsed)
+	return s, schemaref.Unavailable(err)
 }

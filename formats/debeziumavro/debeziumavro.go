@@ -15,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/formats/changelog"
 	"github.com/flink-go/flink-go/formats/internal/envelope"
 	"github.com/flink-go/flink-go/formats/schemaregistry"
+	"github.com/flink-go/flink-go/internal/connector/shared/schemaref"
 )
 
 // Confluent returns the format of Debezium's change events in Confluent's Avro messages, which is Flink's
@@ -93,7 +94,7 @@ func (p *parser) parse(ctx context.Context, data []byte) (event map[string]any, 
 		}
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("debezium: writer schema %d: %w", id, err)
+		return nil, nil, fmt.Errorf("debezium: writer schema %d: %w", id, schemaref.Unavailable(err))
 	}
 	return event, p.schemas[id], nil
 }

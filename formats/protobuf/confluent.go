@@ -3,6 +3,7 @@ package protobuf
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -12,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/schemaregistry"
 	"github.com/flink-go/flink-go/internal/connector/shared/protoheader"
+	"github.com/flink-go/flink-go/internal/connector/shared/schemaref"
 )
 
 // Confluent returns the format of Protobuf messages that start with a schema registry header. Encoders register the
@@ -87,6 +89,8 @@ func (c *headerChecker) body(ctx context.Context, data []byte) ([]byte, error) {
 func (c *headerChecker) check(schema sr.Schema, indexes []int) error {
 	file := protoheader.OutlineOf(schema.Schema)
 	switch got := file.At(indexes); {
+	case file.IsEmpty() && schema.Type == sr.TypeProtobuf:
+		return schemaref.Unavailable(errors.New("no message can be found in it"))
 	case file.IsEmpty():
 		return fmt.Errorf("%w: the schema defines no Protobuf message", formats.ErrOtherType)
 	case got == nil:

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/flink-go/flink-go/formats"
+	"github.com/flink-go/flink-go/internal/connector/shared/schemaref"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/internal/transport/hedge"
 )
@@ -180,7 +181,7 @@ func (c *Client) WriterSchema(
 			func(ctx context.Context, api *sr.Client) (sr.SubjectSchema, error) {
 				return api.SchemaByVersion(ctx, subject, -1)
 			})
-		return found.ID, found.Schema, err
+		return found.ID, inContextOf(subject, found.Schema), err
 	}
 	if schema, err = own(); err == nil {
 		id, err = c.Register(ctx, subject, schema)
@@ -270,16 +271,30 @@ func (c *Client) schemaIn(ctx context.Context, subject string, id int) (sr.Schem
 			schema, err := api.SchemaByID(sr.WithParams(ctx, sr.Subject(subject)), id)
 			return sr.SubjectSchema{Schema: schema}, err
 		})
-	return found.Schema, err
+	if errors.Is(err, errNoSchema) {
+		return sr.Schema{}, err
+	}
+	if err == nil && found.Schema.Schema == "" {
+		err = fmt.Errorf("schema registry %s: its answer for ID %d has no schema: check the URL", c.config.URL, id)
+	}
+	return inContextOf(subject, found.Schema), schemaref.Unavailable(err)
 }
 
-// Referenced returns the schema that another one refers to.
+// inContextOf makes the references of a subject's schema name their context.
+func inContextOf(subject string, schema sr.Schema) sr.Schema {
+	for i, ref := range schema.References {
+		schema.References[i].Subject = schemaref.Subject(subject, ref.Subject)
+	}
+	return schema
+}
+
+// Referenced returns the schema that another one refers to. The error wraps formats.ErrUnavailable.
 func (c *Client) Referenced(ctx context.Context, ref sr.SchemaReference) (sr.Schema, error) {
 	found, err := c.call(ctx, fmt.Sprintf("get version %d of subject %q", ref.Version, ref.Subject),
 		func(ctx context.Context, api *sr.Client) (sr.SubjectSchema, error) {
 			return api.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
 		})
-	return found.Schema, err
+	return inContextOf(ref.Subject, found.Schema), schemaref.Unavailable(err)
 }
 
 // These are error codes of the registry. A bare 404 may come from a proxy or a wrong path.

@@ -2,6 +2,7 @@ package schemaregistry
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/internal/testkit/frozen"
 )
 
@@ -66,5 +68,34 @@ func TestOnlyALastingConflictRefusesASchema(t *testing.T) {
 	_, err = c.Register(t.Context(), "incompatible", sr.Schema{Schema: `"int"`})
 	if err == nil || !strings.Contains(err.Error(), "the registry's reason") {
 		t.Errorf("with an incompatible schema: got %v", err)
+	}
+}
+
+func TestReferencesAreInTheContextOfTheirSchema(t *testing.T) {
+	answers := map[string]string{
+		"/schemas/ids/1":                  `{"schema":"a","references":[{"subject":"b","version":1}]}`,
+		"/subjects/:.prod:b/versions/1":   `{"schema":"b","references":[{"subject":":.shared:c","version":1}]}`,
+		"/subjects/:.shared:c/versions/1": `{"schema":"c","references":[{"subject":"d","version":1}]}`,
+		"/subjects/:.shared:d/versions/1": `{"schema":"d","references":[{"subject":"gone","version":1}]}`,
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if answers[r.URL.Path] == "" {
+			http.Error(w, `{"error_code":40403}`, http.StatusNotFound)
+		}
+		_, _ = io.WriteString(w, answers[r.URL.Path])
+	}))
+	defer server.Close()
+	c, err := Config{URL: server.URL, Subject: ":.prod:a"}.Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	schema, err := c.Schema(t.Context(), 1)
+	for err == nil {
+		got = append(got, schema.Schema)
+		schema, err = c.Referenced(t.Context(), schema.References[0])
+	}
+	if strings.Join(got, "") != "abcd" || !errors.Is(err, formats.ErrUnavailable) {
+		t.Errorf("got %v, and then %v", got, err)
 	}
 }

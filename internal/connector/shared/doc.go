@@ -10,6 +10,7 @@
 //	keyless        resumes the scan of a table without a key
 //	lookuplimit    bounds the answer of a database to a lookup
 //	protoheader    reads and makes the schema registry's header of Protobuf messages
+//	schemaref      has the rules for resolving a schema of a registry
 //	sinkkey        hashes the keys by which sinks get their records
 //	upload         sends the files of sinks to remote storage
 //	connectortest  runs any source or sink without a cluster

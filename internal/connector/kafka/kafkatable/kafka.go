@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/internal/connector/kafka"
 	"github.com/flink-go/flink-go/internal/sql/calendar"
 	"github.com/flink-go/flink-go/internal/sql/connect"
@@ -254,7 +255,8 @@ func (d *messageDecoder) decodeKey(m *kafka.RawMessage) error {
 	d.keyRow.Reset()
 	if !m.NoKey {
 		// As in Flink, a key that its format ignores is a missing one.
-		if err := d.key.Decode(rawmem.String(m.Key), d.keyRow); err != nil && (required || !t.key.SkipBad) {
+		err := d.key.Decode(rawmem.String(m.Key), d.keyRow)
+		if err != nil && (required || !t.key.SkipBad || errors.Is(err, formats.ErrUnavailable)) {
 			return err
 		}
 	}

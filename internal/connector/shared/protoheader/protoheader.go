@@ -16,6 +16,7 @@ import (
 
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/schemaregistry"
+	"github.com/flink-go/flink-go/internal/connector/shared/schemaref"
 )
 
 const maxIndexes = 100
@@ -41,7 +42,8 @@ func Register(
 		if text != "" {
 			return sr.Schema{Type: sr.TypeProtobuf, Schema: text}, nil
 		}
-		return schemaOf(ctx, client, message.ParentFile(), map[string]int{})
+		subject, _ := client.Subject(target) // Only its context counts, and one that is derived has none.
+		return schemaOf(ctx, client, subject, message.ParentFile(), map[string]int{})
 	})
 	// The indexes refer to the registry's form of the schema, in which a map may or may not be a nested message.
 	if err == nil && (normalizes || message.Parent() != message.ParentFile()) {
@@ -62,9 +64,11 @@ func Header(id int, schema sr.Schema, message protoreflect.FullName) ([]byte, er
 	return new(sr.ConfluentHeader).AppendEncode(nil, id, indexes)
 }
 
-// schemaOf returns the schema of a file and registers its imports. versions holds those that are registered already.
+// schemaOf returns the schema of a file and registers its imports in the context of its subject.
+// versions holds those that are registered already.
 func schemaOf(
-	ctx context.Context, client *schemaregistry.Client, file protoreflect.FileDescriptor, versions map[string]int,
+	ctx context.Context, client *schemaregistry.Client, subject string, file protoreflect.FileDescriptor,
+	versions map[string]int,
 ) (sr.Schema, error) {
 	descriptor, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(file))
 	if err != nil {
@@ -78,14 +82,14 @@ func schemaOf(
 			continue
 		}
 		if _, ok := versions[path]; !ok {
-			dependency, err := schemaOf(ctx, client, imported, versions)
+			dependency, err := schemaOf(ctx, client, subject, imported, versions)
 			if err != nil {
 				return schema, err
 			}
-			if _, err := client.Register(ctx, path, dependency); err != nil {
+			if _, err := client.Register(ctx, schemaref.Subject(subject, path), dependency); err != nil {
 				return schema, err
 			}
-			found, err := client.Lookup(ctx, path, dependency)
+			found, err := client.Lookup(ctx, schemaref.Subject(subject, path), dependency)
 			if err != nil {
 				return schema, err
 			}

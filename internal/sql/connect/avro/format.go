@@ -11,6 +11,7 @@ import (
 
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/schemaregistry"
+	"github.com/flink-go/flink-go/internal/connector/shared/schemaref"
 	"github.com/flink-go/flink-go/internal/format/avrowire"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/connect/confluent"
@@ -165,7 +166,7 @@ func parseStored(ctx context.Context, client *schemaregistry.Client, stored sr.S
 	named := avrowire.Names{}
 	err = avrowire.EachSchema(ctx, client.Referenced, stored, func(text string) (err error) {
 		parsed, err = named.Parse(text)
-		return err
+		return schemaref.Unavailable(err)
 	})
 	return parsed, err
 }

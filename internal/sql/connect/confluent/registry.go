@@ -14,6 +14,7 @@ import (
 
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/schemaregistry"
+	"github.com/flink-go/flink-go/internal/connector/shared/schemaref"
 )
 
 // Registry is what the options of a table say of its schema registry.
@@ -71,7 +72,7 @@ func (s *Stored) complete(ctx context.Context, client *schemaregistry.Client, wa
 			continue
 		}
 		if len(s.Referenced) == maxReferences {
-			return fmt.Errorf("schema %d refers to more than %d others", s.ID, maxReferences)
+			return schemaref.Unavailable(fmt.Errorf("schema %d refers to more than %d others", s.ID, maxReferences))
 		}
 		found, err := client.Referenced(ctx, ref)
 		if err != nil {

@@ -31,16 +31,6 @@ const (
 
 type file = descriptorpb.FileDescriptorProto
 
-// registryFiles are the usual ones of those that a registry knows without a reference.
-var registryFiles = map[string]string{
-	"confluent/type/decimal.proto": "confluent.type; message Decimal {bytes value=1; uint32 precision=2; int32 scale=3;}",
-	"google/type/date.proto":       "google.type; message Date {int32 year=1; int32 month=2; int32 day=3;}",
-	"google/type/latlng.proto":     "google.type; message LatLng {double latitude=1; double longitude=2;}",
-	"google/type/money.proto":      "google.type; message Money {string currency_code=1; int64 units=2; int32 nanos=3;}",
-	"google/type/timeofday.proto": "google.type; message TimeOfDay {int32 hours=1; int32 minutes=2; int32 seconds=3; " +
-		"int32 nanos=4;}",
-}
-
 func isStandard(path string) bool { return strings.HasPrefix(path, "google/protobuf/") }
 
 // compiler turns a file and its imports into descriptors. An import may be missing unless a field needs it: many only
@@ -106,8 +96,8 @@ func (c *compiler) add(path, text string) error {
 			continue
 		}
 		text, err := c.source(imported)
-		if known, ok := registryFiles[imported]; ok && errors.Is(err, fs.ErrNotExist) {
-			text, err = `syntax = "proto3"; package `+known, nil
+		if errors.Is(err, fs.ErrNotExist) {
+			text, err = builtInFile(imported)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			c.missing = append(c.missing, imported)

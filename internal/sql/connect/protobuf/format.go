@@ -5,7 +5,6 @@
 package protobuf
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/internal/connector/shared/protoheader"
+	"github.com/flink-go/flink-go/internal/connector/shared/schemaref"
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/connect/confluent"
@@ -185,7 +185,7 @@ func (d *decoder) chooseReader(message string) error {
 	if !known {
 		stored, err := d.Fetch(id, sr.TypeProtobuf)
 		if stored.Schema.Schema == "" || errors.Is(err, formats.ErrUnavailable) { // The next try may succeed.
-			return cmp.Or(err, fmt.Errorf("the registry has an empty schema %d", id))
+			return err
 		}
 		if err == nil {
 			r, err = d.newReader(stored, indexes)
@@ -203,13 +203,13 @@ func (d *decoder) chooseReader(message string) error {
 }
 
 func (d *decoder) newReader(stored confluent.Stored, indexes []int) (r reader, _ error) {
+	s, err := parse(stored.Schema.Schema, stored.Referenced)
+	if err != nil {
+		return r, schemaref.Unavailable(err)
+	}
 	f, found := d.format, protoheader.OutlineOf(stored.Schema.Schema).At(indexes)
 	if found == nil {
 		return r, fmt.Errorf("it has no message at the indexes %v", indexes)
-	}
-	s, err := parse(stored.Schema.Schema, stored.Referenced)
-	if err != nil {
-		return r, err
 	}
 	md, err := s.find(string(found.Name), f.Prefix)
 	if err != nil {

@@ -337,6 +337,12 @@ func TestRegistry(t *testing.T) {
 		t.Errorf("the indexes of the first message are not one zero: %q", written)
 	}
 
+	for i, text := range []string{"<html>", `syntax = "proto3"; import "gone.proto"; message Order { Gone g = 1; }`} {
+		server.SeedSchema("unreadable", i+1, 100+i, sr.Schema{Type: sr.TypeProtobuf, Schema: text})
+		if _, err := table.read([]byte{0, 0, 0, 0, byte(100 + i), 0}); !errors.Is(err, formats.ErrUnavailable) {
+			t.Errorf("a message of the schema %s could be skipped: %v", text, err)
+		}
+	}
 	server.Close()
 	if _, err := newTable(latest, columns).read([]byte(newer)); !errors.Is(err, formats.ErrUnavailable) {
 		t.Errorf("without a registry, a message could be skipped: %v", err)
@@ -378,6 +384,23 @@ func TestLayoutCoversMessagesAsJSON(t *testing.T) {
 		}
 		if differs != want {
 			t.Errorf("%s: got %t", fields, differs)
+		}
+	}
+}
+
+func TestTypesThatARegistryKnowsNeedNoReference(t *testing.T) {
+	for owner, names := range map[string]string{
+		"confluent": "Decimal Variant",
+		"google": "Calendar_Period Color Date DateTime DayOfWeek Decimal Expr Fraction Interval LatLng Money Month " +
+			"Phone_Number Postal_Address Quaternion TimeOfDay",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			f := Format{Schema: fmt.Sprintf(`syntax = "proto3"; import "%s/type/%s.proto";
+				message M { int32 id = 1; %[1]s.type.%[3]s a = 2; }`,
+				owner, strings.ToLower(name), strings.ReplaceAll(name, "_", ""))}
+			got, err := newTable(f, declared(t, "id INT")).read([]byte("\x08\x07"))
+			_, undescribed := f.Describe(t.Context())
+			expect(t, name, got, errors.Join(err, undescribed), "[7]")
 		}
 	}
 }
