@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -12,12 +13,19 @@ import (
 // security policy.
 func rejectsRow(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
-	if !ok {
+	if !ok || isExhausted(e) {
 		return false
 	}
 	code := e.Code
 	return strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23") || strings.HasPrefix(code, "44") ||
 		code == "54000" || code == "P0001" || code == noPrivilege && e.Routine == "ExecWithCheckOptions"
+}
+
+// isExhausted tells whether the server has run out of a sequence's values, of transaction IDs, or of room in a table.
+// It reports those with the codes of bad values, but no other row could be written either.
+func isExhausted(e *pgconn.PgError) bool {
+	routines := []string{"GetNewTransactionId", "GetNewMultiXactId", "mdextend", "mdzeroextend", "ExtendBufferedRelShared"}
+	return e.Code == "2200H" || slices.Contains(routines, e.Routine)
 }
 
 // blamesOtherRows tells whether a row was rejected for what other rows are there or not.
