@@ -26,7 +26,7 @@ type Retention struct {
 // reach. Branches and tags stay. With ErrFilesLeft it also returns the next version.
 func (t *Table) Expire(ctx context.Context, now time.Time, r Retention, may func(*Snapshot) bool) (*Table, error) {
 	expired := t.expiring(now, r, may)
-	if len(expired) == 0 {
+	if len(expired) == 0 || t.isExpiredByCatalog() {
 		return t, nil
 	}
 	var updates []object // Catalogs on Iceberg 1.8 and earlier take only one ID in each.
@@ -48,13 +48,23 @@ func (t *Table) Expire(ctx context.Context, now time.Time, r Retention, may func
 	return next, nil
 }
 
+const (
+	maxAgeProperty       = "history.expire.max-snapshot-age-ms"
+	minSnapshotsProperty = "history.expire.min-snapshots-to-keep"
+)
+
+// isExpiredByCatalog is true in S3 Tables, which has a retention of its own but gives up on a table that sets one.
+func (t *Table) isExpiredByCatalog() bool {
+	return t.isInS3Tables() && t.Properties[maxAgeProperty] == "" && t.Properties[minSnapshotsProperty] == ""
+}
+
 // expiring applies the retention policy.
 func (m *Metadata) expiring(now time.Time, r Retention, may func(*Snapshot) bool) []*Snapshot {
 	if strings.EqualFold(m.Properties["gc.enabled"], "false") { // its files may belong to other tables too
 		return nil
 	}
-	maxAge := m.IntProperty("history.expire.max-snapshot-age-ms", cmp.Or(r.MaxAge, 5*day).Milliseconds())
-	minCount := max(m.IntProperty("history.expire.min-snapshots-to-keep", int64(r.MinSnapshots)), 1)
+	maxAge := m.IntProperty(maxAgeProperty, cmp.Or(r.MaxAge, 5*day).Milliseconds())
+	minCount := max(m.IntProperty(minSnapshotsProperty, int64(r.MinSnapshots)), 1)
 	kept, inBranch := map[int64]bool{}, map[int64]bool{}
 	for _, ref := range m.Refs {
 		if kept[ref.Snapshot] = true; ref.Type == "tag" {

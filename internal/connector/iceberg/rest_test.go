@@ -333,3 +333,34 @@ func TestValidKeysOutlastAFailedRenewal(t *testing.T) {
 		}
 	}
 }
+
+func TestS3TablesAreLeftToTheirOwnMaintenance(t *testing.T) {
+	for _, c := range []struct {
+		bucket, deleteEnabled, maxAge string
+		expires                       bool
+	}{{"b--table-s3", "", "", false}, {"b--table-s3", "", "1", true}, {"bucket", "false", "", true}} {
+		var expired atomic.Bool
+		catalog := catalogOf(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodDelete {
+				t.Errorf("%+v: %s is deleted", c, r.URL)
+			}
+			expired.Store(r.Method == http.MethodPost)
+			fmt.Fprintf(w, `{"metadata":`+minimalMetadata+`,"config":{"s3.delete-enabled":%q,"s3.endpoint":"http://%s",
+				"s3.path-style-access":"true","s3.access-key-id":"k","s3.secret-access-key":"s","client.region":"r"}}`,
+				"", c.deleteEnabled, r.Host)
+		})
+		table, err := catalog.Load(t.Context(), Name{[]string{"n"}, "t"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		table.Location, table.Properties = "s3://"+c.bucket, map[string]string{maxAgeProperty: c.maxAge}
+		if err := table.DeleteFile(t.Context(), table.Location+"/file"); err != nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+		table.Snapshots = []*Snapshot{{ID: 1}}
+		_, err = table.Expire(t.Context(), time.Now(), Retention{}, nil)
+		if expired.Load() != c.expires {
+			t.Errorf("%+v: got %t, %v", c, expired.Load(), err)
+		}
+	}
+}

@@ -333,8 +333,20 @@ func (t *Table) readRange(ctx context.Context, location string, offset, length i
 	return content, fileFailure("read", location, err)
 }
 
-// DeleteFile deletes a file, if it exists.
+// isInS3Tables also knows a table that is reached through Glue, by the suffix that Amazon reserves for its bucket.
+func (t *Table) isInS3Tables() bool {
+	bucket, _, _ := strings.Cut(strings.TrimPrefix(t.Location, "s3://"), "/")
+	return strings.HasSuffix(bucket, "--table-s3") || t.catalog.config.Properties["rest.signing-name"] == "s3tables"
+}
+
+// DeleteFile deletes a file, if it exists and its storage allows that.
 func (t *Table) DeleteFile(ctx context.Context, location string) error {
+	if strings.HasPrefix(location, "s3") {
+		properties, err := t.access.properties(ctx, location)
+		if err != nil || t.isInS3Tables() || strings.EqualFold(properties["s3.delete-enabled"], "false") {
+			return fileFailure("delete", location, err)
+		}
+	}
 	p, err := t.resolve(ctx, location)
 	switch {
 	case err != nil:

@@ -45,7 +45,7 @@ func newMirrorTarget(options map[string]string) (*mirrortable.Target, error) {
 		maps.Copy(all, properties)
 		for key := range all {
 			if !isProperty(key) {
-				return nil, fmt.Errorf("a mirror does not set the table property %s, only %s", key,
+				return nil, option.Errorf(key, "a mirror does not set the table property %s, only %s", key,
 					strings.Join(propertyKeys, ", "))
 			}
 		}
@@ -73,7 +73,8 @@ func parsePartitions(text string) (map[string][]connect.Partition, error) {
 	for _, entry := range option.SplitList(text, ";") {
 		table, items, ok := strings.Cut(entry, ":")
 		if !ok {
-			return nil, errors.New("the option partition.key must be such as db.a:id,day(at);db.b:bucket[10](id)")
+			return nil, option.Errorf("partition.key",
+				"the option partition.key must be such as db.a:id,day(at);db.b:bucket[10](id)")
 		}
 		for _, item := range option.SplitList(items, ",") {
 			p := connect.Partition{Column: item}
@@ -116,9 +117,10 @@ func (t *table) Create(ctx context.Context) (err error) {
 	})
 }
 
-// Drop implements mirrortable.Table. It leaves the files, from which the table could be registered again.
+// Drop implements mirrortable.Table. By default it leaves the files, from which the table could be registered again.
 func (t *table) Drop(ctx context.Context) error {
-	return t.server.visit(func(client *iceberg.Catalog) error { return client.Drop(ctx, t.qualified(), false) })
+	purges := t.server.purges && t.Options["drop.purge"] != ""
+	return t.server.visit(func(client *iceberg.Catalog) error { return client.Drop(ctx, t.qualified(), purges) })
 }
 
 const mirrorProperty = ledgerPrefix + "mirror"

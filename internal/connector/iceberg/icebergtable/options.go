@@ -61,6 +61,7 @@ var serverOptions = option.Declare("iceberg catalog",
 	free(option.Text("client.assume-role.session-name", "", "The name of its sessions. Unset: `flink-go`")),
 	free(option.Text("s3.endpoint", "", "The URL of an S3 service other than Amazon's")),
 	free(option.Flag("s3.path-style-access", "", "Whether the bucket is part of the path, and not of the host name")),
+	free(option.Flag("s3.delete-enabled", "", "With `false`, files in S3 stay when they are no longer needed")),
 	free(option.Text("client.region", "", "The region of the buckets").Alias("s3.region", "aws.region")),
 	option.Secret("s3.access-key-id", "The key for S3. Unset: one from the catalog, or from the environment"),
 	option.Secret("s3.secret-access-key", "The secret of that key"),
@@ -185,8 +186,11 @@ func readServer(o *option.Values) *server {
 	if s.purges = o.Flag("cache-enabled"); o.IsSet("drop.purge") {
 		s.purges = o.Flag("drop.purge")
 	}
-	if s.settings["s3.sse.type"] = o.Choice("s3.sse.type"); o.IsSet("s3.path-style-access") {
-		s.settings["s3.path-style-access"] = strconv.FormatBool(o.Flag("s3.path-style-access"))
+	s.settings["s3.sse.type"] = o.Choice("s3.sse.type")
+	for _, key := range []string{"s3.path-style-access", "s3.delete-enabled"} {
+		if o.IsSet(key) {
+			s.settings[key] = strconv.FormatBool(o.Flag(key))
+		}
 	}
 	maps.DeleteFunc(s.settings, func(_, value string) bool { return value == "" })
 	for key := range o.All.Given {
