@@ -175,7 +175,9 @@ func (m *metric) sameGroup(other metric) bool {
 }
 
 // countersWithRate count the records that are missing from results. Their rate shows a recent loss after a long run.
-var countersWithRate = []string{"numLateRecordsDropped", "numRecordsSkipped", "numDeadLetters"}
+var countersWithRate = []string{
+	"numLateRecordsDropped", "numRecordsSkipped", "skippedRecords", "numNullRecordsDropped", "numDeadLetters",
+}
 
 // metric adds the current value of a metric that an operator registered.
 func (r *reading) metric(m metric) {

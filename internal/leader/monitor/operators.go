@@ -52,6 +52,9 @@ func (all metricGroups) has(name string) bool {
 	})
 }
 
+// skipCounters count the records that an error policy, the format of a source, and a NOT NULL column of a sink drop.
+var skipCounters = []string{"numRecordsSkipped", "skippedRecords", "numNullRecordsDropped"}
+
 // operatorFacts sums up the operators of a vertex from the metrics of its running subtasks.
 func (m *Monitor) operatorFacts(
 	ctx context.Context, j *scheduler.ArchivedJob, v *graph.JobVertex, groups metricGroups,
@@ -65,7 +68,6 @@ func (m *Monitor) operatorFacts(
 			Name: g.Name, In: own.sum("numRecordsIn"),
 			InRate: own.sum("numRecordsInPerSecond"), OutRate: own.sum("numRecordsOutPerSecond"),
 			Late: own.sum("numLateRecordsDropped"), LateRate: own.sum("numLateRecordsDroppedPerSecond"),
-			Skipped: own.sum("numRecordsSkipped"), SkippedRate: own.sum("numRecordsSkippedPerSecond"),
 			Pending: own.sum("pendingRecords"), PendingGrowth: own.sum("pendingRecordsGrowthPerSecond"),
 			Splits: int(own.sum("numOpenSplits")), BehindTransactions: int(own.sum("numSplitsBehindTransactions")),
 			Unreachable: int(own.sum("numUnreachableSplits")), FailingListings: int(own.sum("numFailingListings")),
@@ -74,6 +76,10 @@ func (m *Monitor) operatorFacts(
 			FailingModelCalls: int(own.sum("numFailingModelCalls")),
 			MakesWatermarks:   own.has("numActiveSplits"),
 			UsesEventTime:     own.has("usesEventTime") && j.Graph.Config.RuntimeMode != "BATCH",
+		}
+		for _, name := range skipCounters {
+			op.Skipped += own.sum(name)
+			op.SkippedRate += own.sum(name + "PerSecond")
 		}
 		for _, subtask := range own {
 			silence, _ := valueOf(subtask, "modelSilenceTime")
