@@ -142,3 +142,14 @@ func TestPipelineBetweenPerJobClusters(t *testing.T) {
 	n.run("helm", "uninstall", "-n", n.name, "registry")
 	n.await("the end of all three clusters", n.leftovers)
 }
+
+func TestHelmLetsTaskManagersHandOff(t *testing.T) {
+	t.Parallel()
+	n := newNamespace(t)
+	for timeout, seconds := range map[string]string{`"2 min"`: "150", "1200000": "1230", `"500ms"`: "45"} {
+		objects := n.run("helm", "template", "r", chart, "-s", "templates/taskmanager.yaml",
+			"--set", "taskManager.replicas=2", "--set-json", `config={"taskmanager.handoff-timeout":`+timeout+"}")
+		n.check(contains(objects, "terminationGracePeriodSeconds: "+seconds+"\n"))
+		n.check(contains(objects, "kind: PodDisruptionBudget"))
+	}
+}

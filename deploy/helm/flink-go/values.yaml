@@ -115,6 +115,7 @@ env: []
 envFrom: []
 volumes: []
 volumeMounts: []
+# It grows to cover taskmanager.handoff-timeout and cluster.services.shutdown-timeout, if config sets one.
 terminationGracePeriodSeconds: 45
 podSecurityContext:
   runAsNonRoot: true

@@ -111,6 +111,34 @@ helm upgrade --reuse-values does not apply new defaults.
 {{- toYaml $config }}
 {{- end }}
 
+{{/* A duration of the configuration in seconds, rounded up. A number without a unit is in milliseconds. */}}
+{{- define "flink-go.seconds" -}}
+{{- $units := dict "d(ays?)?" 86400000 "h(ours?)?" 3600000 "m(in|inutes?)?" 60000 "s(ec.*)?" 1000 "(ms|milli.*)?" 1 }}
+{{- $text := ternary (int64 .) . (kindIs "float64" .) | toString | lower | replace " " "" | replace "dt" "d" }}
+{{- $millis := 0 }}
+{{- range $part := regexFindAll "[0-9.]+[^0-9.]*" $text -1 }}
+  {{- range $unit, $factor := $units }}
+    {{- if regexMatch (print "^[0-9.]+" $unit "$") $part }}
+      {{- $millis = regexFind "[0-9.]+" $part | mulf $factor | addf $millis }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- divf $millis 1000 | ceil | int64 }}
+{{- end }}
+
+{{/* The grace period of a role. A pod that is killed before its configured timeouts misses its last checkpoint. */}}
+{{- define "flink-go.gracePeriod" -}}
+{{- $period := .root.Values.terminationGracePeriodSeconds }}
+{{- $handOff := get .root.Values.config "taskmanager.handoff-timeout" }}
+{{- $shutdown := get .root.Values.config "cluster.services.shutdown-timeout" }}
+{{- if or $handOff $shutdown }}
+  {{- $needed := $shutdown | default "30 s" | include "flink-go.seconds" }}
+  {{- if eq .role "taskmanager" }}{{ $needed = $handOff | default "15 s" | include "flink-go.seconds" | add $needed }}{{ end }}
+  {{- $period = max $period $needed }}
+{{- end }}
+{{- $period }}
+{{- end }}
+
 {{/* The pod template of a role. It takes root, role, values (those of the role), args and affinity (the default). */}}
 {{- define "flink-go.pod" -}}
 {{- $all := .root.Values -}}
@@ -126,7 +154,7 @@ spec:
   serviceAccountName: {{ $all.serviceAccountName | quote }}
   automountServiceAccountToken: false
   enableServiceLinks: false
-  terminationGracePeriodSeconds: {{ $all.terminationGracePeriodSeconds }}
+  terminationGracePeriodSeconds: {{ include "flink-go.gracePeriod" . }}
   securityContext: {{ toJson $all.podSecurityContext }}
   nodeSelector: {{ toJson .values.nodeSelector }}
   # Kubernetes uses the first toleration that matches, and by default leaves pods on a lost node for 300 s.

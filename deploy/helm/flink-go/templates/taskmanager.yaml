@@ -14,3 +14,17 @@ spec:
   selector:
     matchLabels: {{- include "flink-go.selector" $role | nindent 6 }}
   template: {{- include "flink-go.pod" $role | nindent 4 }}
+{{- if gt (int .Values.taskManager.replicas) 1 }}
+---
+# An upgrade of the nodes evicts one TaskManager at a time, so that its jobs can move to the others.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}-taskmanager
+  labels: {{- include "flink-go.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {{- include "flink-go.selector" $role | nindent 6 }}
+{{- end }}
