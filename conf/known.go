@@ -22,6 +22,8 @@ warn   duration cluster.registration.max-timeout
 warn   int      taskmanager.network.request-backoff.initial taskmanager.net.request-backoff.initial
 warn   int      taskmanager.network.request-backoff.max taskmanager.net.request-backoff.max
 warn   int      jobmanager.adaptive-scheduler.rescale-trigger.max-checkpoint-failures
+warn   duration jobmanager.adaptive-scheduler.rescale-trigger.max-delay
+warn   bool     jobmanager.adaptive-scheduler.prefer-minimal-taskmanagers
 silent memory   jobmanager.memory.flink.size
 silent memory   jobmanager.memory.heap.size
 silent text     jobmanager.failure-enrichers
