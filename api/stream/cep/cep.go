@@ -1,6 +1,7 @@
 package cep
 
 import (
+	"fmt"
 	"reflect"
 
 	"github.com/flink-go/flink-go/api/stream"
@@ -84,6 +85,7 @@ func apply[K comparable, T, U any](
 	for _, text := range p.faults {
 		input.Fault("%s: %s", verb, text)
 	}
+	p.warnOfDelay(input.Plan())
 	d := matching.Definition{
 		Sequence: p.sequence, ProcessingTime: p.processingTime,
 		Partials: reflect.TypeFor[partials[T]](), Waiting: reflect.TypeFor[waiting[T]](),
@@ -102,4 +104,16 @@ func apply[K comparable, T, U any](
 	out := input.Add(spec)
 	out.Made().Definition = p
 	return (*stream.Stream[U])(out)
+}
+
+// warnOfDelay is for a last step that only the time limit can complete.
+func (d *definition) warnOfDelay(job *plan.Plan) {
+	if len(d.faults) > 0 {
+		return
+	}
+	last := d.sequence.Elements[len(d.sequence.Elements)-1]
+	if takesAll(last) {
+		job.Warn(fmt.Sprintf("the last step %q of a pattern is Greedy, so a match is reported only when its time limit "+
+			"ends: remove Greedy to report it at once, as Flink does", last.Name))
+	}
 }

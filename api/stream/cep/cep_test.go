@@ -206,3 +206,19 @@ func TestAHotKeyTakesLinearWorkAndBoundedState(t *testing.T) {
 		t.Errorf("%d timeouts, %d tests, and states of %d bytes", n, tests, sizes)
 	}
 }
+
+func TestAGreedyEndWarnsOfItsDelay(t *testing.T) {
+	three := cep.Begin[event]("A").TimesOrMore(3)
+	for want, p := range []pattern{three.Consecutive().Greedy(), three.Greedy()} {
+		env := stream.NewEnv("test", nil)
+		in := stream.KeyBy(stream.From(env, streamtest.Source[event]()), event.key)
+		stream.Discard(cep.Select(in, p.Within(time.Minute), firstOfA))
+		g, err := env.StreamGraph()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Count(fmt.Sprint(g.Warnings), "remove Greedy") != want {
+			t.Errorf("got %q, want %d about Greedy", g.Warnings, want)
+		}
+	}
+}

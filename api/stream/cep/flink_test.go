@@ -78,6 +78,12 @@ func TestResultsEqualThoseOfFlink(t *testing.T) {
 			t.Errorf("%s\ngot %v", line, got)
 		}
 		counts[kind]++
+		if len(c.steps) == 1 && kind == "greedy at the end" {
+			plain, tied := parse(strings.Replace(parts[0], " greedy", "", 1)).expected(events)
+			if !tied && !slices.Equal(plain, flink) {
+				t.Errorf("%s\nFlink does not just ignore Greedy, which would give %v", line, plain)
+			}
+		}
 	}
 	if counts["equal"] != 825 || len(counts) != len(differences)+2 {
 		t.Errorf("got %v, want 825 equal results and some of each difference", counts)

@@ -328,6 +328,9 @@ func (d *definition) complete() {
 	}
 }
 
+// takesAll reports whether no event can end a step.
+func takesAll(e pattern.Element) bool { return e.Greedy && e.Max < 0 && e.Inner == pattern.Relaxed && !e.Until }
+
 // misplaced says what is wrong with a step after another. endless says that no step after it takes events, and that
 // there is no time limit.
 func misplaced(before, e pattern.Element, endless bool) string {
@@ -342,7 +345,7 @@ func misplaced(before, e pattern.Element, endless bool) string {
 		return "Greedy and AllowCombinations exclude each other"
 	case endless && e.Negated && e.Entry != pattern.Strict:
 		return "NotFollowedBy at the end of a pattern would never be complete: add Within"
-	case endless && e.Greedy && e.Max < 0 && e.Inner == pattern.Relaxed && !e.Until:
+	case endless && takesAll(e):
 		return "Greedy at the end of a pattern would never be complete: add Within, Consecutive or Until"
 	default:
 		return ""

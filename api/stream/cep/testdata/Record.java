@@ -19,7 +19,7 @@ import org.apache.flink.cep.pattern.conditions.IterativeCondition;
  * <pre>java -cp "$FLINK_HOME/lib/*" Record.java > flink.txt</pre>
  */
 public class Record {
-    static final int CASES = 900, MOST_RESULTS = 12;
+    static final int CASES = 900, SINGLE_STEPS = 150, MOST_RESULTS = 12;
     static final Random RANDOM = new Random(1);
     static final String[] LETTERS = {"a", "b", "c", "a", "b", "c", "ab", "bc", "ac", "abcd"};
 
@@ -29,8 +29,8 @@ public class Record {
 
     public static void main(String[] args) throws Exception {
         System.out.println("# Recorded by Record.java from Flink " + NFA.class.getPackage().getImplementationVersion());
-        for (int recorded = 0; recorded < CASES; ) {
-            String pattern = pattern(), events = events();
+        for (int recorded = 0; recorded < CASES + SINGLE_STEPS; ) {
+            String pattern = pattern(recorded < CASES ? 2 + RANDOM.nextInt(3) : 1), events = events();
             List<String> results = run(pattern);
             if (results.size() <= MOST_RESULTS && (!results.isEmpty() || chance(10))) {
                 System.out.println((pattern + " | " + events + " | " + String.join(" ", results)).trim());
@@ -44,10 +44,10 @@ public class Record {
 
     static String pick(String... all) { return all[RANDOM.nextInt(all.length)]; }
 
-    static String pattern() {
+    static String pattern(int steps) {
         List<String> calls = new ArrayList<>(), positive = new ArrayList<>();
         boolean optional = false, greedy = false, required = false, needsLimit = false;
-        for (int i = 0, steps = 2 + RANDOM.nextInt(3); i < steps; i++) {
+        for (int i = 0; i < steps; i++) {
             boolean negated = i > 0 && !optional && chance(22);
             String kind = i == 0 ? "begin" : negated ? pick("notNext", "notFollowedBy", "notFollowedBy")
                     : pick("next", "followedBy", "followedBy", "followedByAny");
@@ -59,7 +59,7 @@ public class Record {
             if (negated) continue;
             positive.add(name(i));
             required |= !optional;
-            if (chance(45)) {
+            if (steps == 1 || chance(45)) {
                 String quantifier = pick("orMore:1", "orMore:1", "orMore:2", "times:2", "range:1:3", "range:2:3");
                 String inner = pick("", "", "", "consecutive", "consecutive", "combinations");
                 calls.add(quantifier);
