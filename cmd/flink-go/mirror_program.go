@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -50,11 +51,25 @@ func (a *app) warnOfPipeline(warnings []string) {
 	}
 }
 
+// warnOfTables does not insist on an answer, because only the cluster may be able to reach the source.
+func (a *app) warnOfTables(ctx context.Context, p *mirror.Pipeline) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	warnings, err := p.TableWarnings(ctx)
+	if err != nil {
+		warnings = []string{"the file was not checked against its tables, so run flink-go check where the source can " +
+			"be reached: " + err.Error()}
+	}
+	a.warnOfPipeline(warnings)
+}
+
 // withPipeline calls use with the program that runs a pipeline file.
-func (a *app) withPipeline(args []string, use func(program []string) error) error {
-	if _, err := a.readPipeline(args); err != nil {
+func (a *app) withPipeline(ctx context.Context, args []string, use func(program []string) error) error {
+	p, err := a.readPipeline(args)
+	if err != nil {
 		return err
 	}
+	a.warnOfTables(ctx, p)
 	dir, err := os.MkdirTemp("", "flink-go-mirror-")
 	if err != nil {
 		return err

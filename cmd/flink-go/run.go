@@ -61,7 +61,7 @@ Source is built for the cluster's platform.
 Workers see only the environment variables named with --env.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if isPipeline(args) {
-				return a.withPipeline(args, func(program []string) error { return a.run(c.Context(), f, program) })
+				return a.withPipeline(c.Context(), args, func(program []string) error { return a.run(c.Context(), f, program) })
 			}
 			return a.run(c.Context(), f, args)
 		},

@@ -73,7 +73,8 @@ checkpoint, the old one resumes. The job's program arguments, -p, -D and --env a
 				return a.refill(c.Context(), id, args[0], program, f, how)
 			}
 			if isPipeline(program) {
-				return a.withPipeline(program, func(own []string) error { return a.upgrade(c.Context(), id, own, f, how) })
+				return a.withPipeline(c.Context(), program,
+					func(own []string) error { return a.upgrade(c.Context(), id, own, f, how) })
 			}
 			if !isScript(program) {
 				return a.upgrade(c.Context(), id, program, f, how)

@@ -26,7 +26,7 @@ type Checked struct {
 }
 
 // Check asks the source and the target what a new job would do. It changes nothing. Its warnings are about
-// the rules that match no table, or do not apply to one.
+// the rules that match no table, and those of TableWarnings.
 func (p *Pipeline) Check(ctx context.Context) (all []Checked, warnings []string, _ error) {
 	tables, err := p.source.List(ctx, p.selects)
 	if err != nil {
@@ -43,9 +43,9 @@ func (p *Pipeline) Check(ctx context.Context) (all []Checked, warnings []string,
 	for i, t := range p.transforms {
 		checkRule("transform", i, t.from)
 	}
+	warnings = append(warnings, p.tableWarnings(tables)...)
 	names, sources := map[string][]string{}, map[string][]*dblog.Definition{}
 	for _, t := range tables {
-		warnings = append(warnings, p.shadowed(t.Name)...)
 		for _, name := range p.targetsOf(t.Name) {
 			id := strings.Join(name, ".")
 			names[id], sources[id] = name, append(sources[id], t)

@@ -1,11 +1,14 @@
 package mirror
 
 import (
+	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
-	"github.com/flink-go/flink-go/internal/sql/syntax"
+	"github.com/flink-go/flink-go/internal/sql/types"
 )
 
 // These warnings say where a file means something else than in Flink CDC.
@@ -13,13 +16,10 @@ import (
 const (
 	upsertsWarning = "the records in debezium-json are upserts by key: an update has the op c and no old row, so a " +
 		"reader that takes them for a changelog counts the row twice: keep only the last record of each key"
-	likeWarning = "LIKE takes a pattern of SQL here, but a regular expression in Flink CDC: write " +
-		"REGEXP(text, pattern) for that, or add ESCAPE to mean SQL's in both"
-	negationWarning = "<> and NOT IN are not true for NULL here, but they are in Flink CDC: add OR with IS NULL to " +
-		"accept such rows"
-	concatWarning   = "CONCAT is NULL here if an argument is, but Flink CDC inserts the text null: use COALESCE"
 	shadowedWarning = "rule %d in transform does not apply to %s, because only the first that matches does, which is " +
 		"rule %d: join their filters with OR"
+	instantsWarning = "table %s fails if %s has a time outside of %s, which the target's type cannot hold: to store " +
+		"local times instead, add CAST(%s AS TIMESTAMP(6)) AS %[4]s to a projection"
 )
 
 // deviations returns the warnings that need no server.
@@ -28,42 +28,76 @@ func (p *Pipeline) deviations() (all []string) {
 		all = append(all, upsertsWarning)
 	}
 	for i, t := range p.transforms {
-		first := slices.IndexFunc(p.transforms, t.hasTablesOf)
+		first := p.firstCovering(t)
 		if first < i {
 			all = append(all, fmt.Sprintf(shadowedWarning, i+1, "any table", first+1))
 		}
-		found := deviationsIn(nil, t.filter)
-		for _, item := range t.items {
-			found = deviationsIn(found, item.Expr)
-		}
-		slices.Sort(found)
-		for _, text := range slices.Compact(found) {
+		for _, text := range p.deviationsOf(&input{rule: t}) {
 			all = append(all, fmt.Sprintf("rule %d in transform: %s", i+1, text))
 		}
 	}
 	return all
 }
 
-func (t *transform) hasTablesOf(other *transform) bool {
-	return fmt.Sprint(t.from.all) == fmt.Sprint(other.from.all)
+// firstCovering returns the first rule that is known to match all tables of one, which may be that one.
+func (p *Pipeline) firstCovering(t *transform) int {
+	return slices.IndexFunc(p.transforms, func(earlier *transform) bool { return earlier.from.covers(t.from) })
 }
 
-func deviationsIn(found []string, e *syntax.Expr) []string {
-	switch {
-	case e == nil:
-		return found
-	case e.Kind != syntax.Call:
-	case e.Text == "LIKE" && len(e.Args) == 2:
-		found = append(found, likeWarning)
-	case e.Text == "<>", e.Text == "NOT" && len(e.Args) == 1 && e.Args[0].Text == "IN":
-		found = append(found, negationWarning)
-	case e.Text == "CONCAT":
-		found = append(found, concatWarning)
+// deviationsOf returns the warnings about the expressions of a rule. Some need the columns of a table.
+func (p *Pipeline) deviationsOf(in *input) []string {
+	r := review{Pipeline: p, visible: maps.Clone(in.visible)}
+	neverNull := []string{"__schema_name__", "__table_name__"}
+	for _, item := range in.rule.items {
+		r.visit(item.Expr, asNull, neverNull)
 	}
-	for _, arg := range e.Args {
-		found = deviationsIn(found, arg)
+	maps.Copy(r.visible, in.columns)
+	r.visit(in.rule.filter, asFalse, neverNull)
+	return r.found
+}
+
+// TableWarnings returns those that Parse cannot give, because they depend on the tables of the source.
+func (p *Pipeline) TableWarnings(ctx context.Context) ([]string, error) {
+	if p.transforms == nil && !p.narrowsInstants() {
+		return nil, nil
 	}
-	return found
+	tables, err := p.source.List(ctx, p.selects)
+	return p.tableWarnings(tables), err
+}
+
+// tableWarnings names only the first table for which an expression differs.
+func (p *Pipeline) tableWarnings(tables []*dblog.Definition) (all []string) {
+	told := map[*transform][]string{}
+	for _, t := range p.transforms {
+		told[t] = p.deviationsOf(&input{rule: t})
+	}
+	for _, t := range tables {
+		all = append(all, p.shadowed(t.Name)...)
+		in, err := p.bind(t)
+		if err != nil || t.Problem != "" { // The table is reported as left out.
+			continue
+		}
+		for _, text := range p.deviationsOf(in) {
+			if !slices.Contains(told[in.rule], text) {
+				told[in.rule] = append(told[in.rule], text)
+				rule := slices.Index(p.transforms, in.rule) + 1
+				all = append(all, fmt.Sprintf("rule %d in transform, for %s: %s", rule, t.Name, text))
+			}
+		}
+		instants := slices.DeleteFunc(in.names, func(name string) bool {
+			return in.columns[name].Type.Kind != types.TimestampLTZ || !in.columns[name].Deterministic()
+		})
+		if len(instants) > 0 && p.narrowsInstants() {
+			all = append(all,
+				fmt.Sprintf(instantsWarning, t.Name, strings.Join(instants, " or "), p.target.Instants, instants[0]))
+		}
+	}
+	return all
+}
+
+// narrowsInstants reports whether the source can have a TIMESTAMP_LTZ that the target cannot.
+func (p *Pipeline) narrowsInstants() bool {
+	return p.target.Instants != "" && p.sourceType != p.targetType
 }
 
 // shadowed warns of a rule with another pattern that could be meant for the rows which a table's filter rejects.
@@ -74,7 +108,7 @@ func (p *Pipeline) shadowed(table dblog.Name) (warnings []string) {
 		case p.match(t.from, table) == nil:
 		case first < 0:
 			first = i
-		case p.transforms[first].filter != nil && !t.hasTablesOf(p.transforms[first]):
+		case p.transforms[first].filter != nil && p.firstCovering(t) == i:
 			return []string{fmt.Sprintf(shadowedWarning, i+1, table, first+1)}
 		}
 	}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"fmt"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 
@@ -72,6 +73,24 @@ func parsePattern(text string) (p pattern, _ error) {
 	return p, nil
 }
 
+// covers reports whether each item of another pattern is one of its own in any spelling, or a name that it matches.
+func (p pattern) covers(other pattern) bool {
+	treeOf := func(e *regexp.Regexp) *syntax.Regexp {
+		tree, _ := syntax.Parse(e.String(), syntax.Perl) // It has been compiled.
+		return tree.Simplify()
+	}
+	for _, item := range other.all {
+		tree := treeOf(item)
+		isName := len(tree.Sub) == 3 && tree.Sub[1].Op == syntax.OpLiteral // It is between ^ and $.
+		if !slices.ContainsFunc(p.all, func(own *regexp.Regexp) bool {
+			return treeOf(own).Equal(tree) || isName && own.MatchString(string(tree.Sub[1].Rune))
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
 // match returns the whole name and the groups of the first expression that matches it, with or without its database.
 func (p *Pipeline) match(against pattern, n dblog.Name) []string {
 	names := []string{n.String()}
@@ -100,7 +119,7 @@ func readRoute(s *section) route {
 	for _, reference := range groupReference.FindAllString(r.to, -1) {
 		lacks := func(e *regexp.Regexp) bool { return e.NumSubexp() < int(reference[1]-'0') }
 		if r.symbol == "" && slices.ContainsFunc(r.from.all, lacks) {
-			s.failf("sink-table has %s, but source-table has no such group", reference)
+			s.failf("sink-table", "sink-table has %s, but source-table has no such group", reference)
 		}
 	}
 	s.take("description")

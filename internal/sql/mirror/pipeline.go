@@ -17,7 +17,6 @@ import (
 	"github.com/flink-go/flink-go/internal/connector/shared/mirrortable"
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/expr"
-	"github.com/flink-go/flink-go/internal/sys/clip"
 )
 
 // Pipeline is a file whose options were checked.
@@ -27,6 +26,7 @@ type Pipeline struct {
 	Warnings []string
 
 	sourceType       string
+	targetType       string
 	source           mirrortable.Source
 	target           *mirrortable.Target
 	spared           []*connect.Captured
@@ -41,6 +41,7 @@ type Pipeline struct {
 	behavior         string
 	follows          map[string]bool // the kinds of schema change that are passed on
 	settings         expr.Settings
+	hasZone          bool // the file sets it
 }
 
 // The kinds of schema change.
@@ -56,108 +57,52 @@ const (
 
 var allChanges = []string{addColumn, alterType, createTable, dropColumn, dropTable, renameColumn, truncateTable}
 
-// section is a mapping of the file. Reading an option removes it, so that what is left is unknown.
-type section struct {
-	name    string
-	line    int
-	options map[string]string
-	asked   []string
-	errs    *[]error
-}
-
-func (s *section) failf(format string, args ...any) {
-	*s.errs = append(*s.errs, fmt.Errorf("line %d, %s: %w", s.line, s.name, fmt.Errorf(format, args...)))
-}
-
-func (s *section) take(key string) string {
-	value := s.options[key]
-	s.asked = append(s.asked, key)
-	delete(s.options, key)
-	return value
-}
-
-func (s *section) require(key string) string {
-	value := s.take(key)
-	if value == "" {
-		s.failf("the option %s is missing", key)
-	}
-	return value
-}
-
-// choice returns one of some values in lower case, by default the first.
-func (s *section) choice(key string, values ...string) string {
-	value := strings.ToLower(cmp.Or(s.take(key), values[0]))
-	if !slices.Contains(values, value) {
-		s.failf("a mirror does not support %s: %s, only %s", key, clip.Text(value, 50), strings.Join(values, ", "))
-	}
-	return value
-}
-
-func (s *section) pattern(key, text string) pattern {
-	p, err := parsePattern(text)
-	if err != nil {
-		s.failf("the option %s: %w", key, err)
-	}
-	return p
-}
-
-func (s *section) finish() {
-	for _, key := range slices.Sorted(maps.Keys(s.options)) {
-		if near := clip.Nearest(key, s.asked); near != "" {
-			s.failf("a mirror does not support the option %s: did you mean %s?", key, near)
-		} else {
-			s.failf("a mirror does not support the option %s: remove it", key)
-		}
-	}
-}
-
-// newSection takes values, and lists of them. The list's items get commas between them.
-func newSection(name string, n *yaml.Node, errs *[]error) *section {
-	s := &section{name: name, line: n.Line, options: map[string]string{}, errs: errs}
-	var values map[string]yaml.Node
-	if n.Decode(&values) != nil { // Its message may quote a password.
-		s.failf("it must be a mapping, in which each key occurs once")
-	}
-	for key, n := range values {
-		var list []string
-		var text string
-		if n.Decode(&text) != nil && (n.Decode(&list) != nil || !strings.HasSuffix(key, ".schema.changes")) {
-			text = "?"
-			s.failf("a mirror does not support the option %s with a list or a mapping", key)
-		} else {
-			s.options[key] = text + strings.Join(list, ",")
-		}
-	}
-	return s
-}
-
 // Parse checks a file. It asks no server.
 func Parse(text []byte) (*Pipeline, error) {
-	var file map[string]yaml.Node
-	if err := yaml.Unmarshal(text, &file); err != nil {
-		if _, ok := errors.AsType[*yaml.TypeError](err); ok {
-			err = errors.New("it must be a mapping with source, sink and pipeline, each of which occurs once")
-		}
+	slips := findSlips(text, textSlips)
+	var document yaml.Node
+	if err := yaml.Unmarshal(text, &document); err != nil {
+		return nil, errors.Join(slices.Concat(findSlips(text, syntaxSlips), slips, []error{err})...)
+	}
+	if document.Content != nil {
+		document = *document.Content[0]
+	}
+	p, err := readFile(&document)
+	if err != nil {
+		return nil, errors.Join(append(slips, err)...)
+	}
+	for _, slip := range slips {
+		p.Warnings = append(p.Warnings, slip.Error())
+	}
+	return p, nil
+}
+
+func readFile(root *yaml.Node) (*Pipeline, error) {
+	file, lines, err := entriesOf("the file", root)
+	if err != nil {
 		return nil, err
 	}
+	p := new(Pipeline)
 	var errs []error
 	one := func(name string) *section {
 		n := file[name]
 		delete(file, name)
-		return newSection(name, &n, &errs)
+		s := newSection(name, lines[name], &n, &errs)
+		p.Warnings = append(p.Warnings, s.normalize()...)
+		return s
 	}
 	list := func(name string) (all []*section) {
 		n := file[name]
 		if delete(file, name); n.Kind != yaml.SequenceNode && n.ShortTag() != "!!null" {
-			errs = append(errs, fmt.Errorf("line %d: %s must be a list of rules", n.Line, name))
+			errs = append(errs, fmt.Errorf("line %d: %s must be a list of rules", lines[name], name))
 			return nil
 		}
 		for _, item := range n.Content {
-			all = append(all, newSection(name, item, &errs))
+			all = append(all, newSection(name, item.Line, item, &errs))
 		}
 		return all
 	}
-	p, source, sink := new(Pipeline), one("source"), one("sink")
+	source, sink := one("source"), one("sink")
 	p.readPipeline(one("pipeline"))
 	p.readChanges(source, sink)
 	p.readEnds(source, sink)
@@ -168,8 +113,8 @@ func Parse(text []byte) (*Pipeline, error) {
 		p.transforms = append(p.transforms, readTransform(s))
 	}
 	for _, name := range slices.Sorted(maps.Keys(file)) {
-		line := file[name].Line
-		errs = append(errs, fmt.Errorf("line %d: a mirror does not support the section %s: remove it", line, name))
+		remedy := remedyFor(name, []string{"source", "sink", "pipeline", "route", "transform"})
+		errs = append(errs, fmt.Errorf("line %d: a mirror does not support the section %s: %s", lines[name], name, remedy))
 	}
 	p.Warnings = append(p.Warnings, p.deviations()...)
 	return p, errors.Join(errs...)
@@ -181,17 +126,18 @@ func (p *Pipeline) readPipeline(s *section) {
 	p.firstRoute = s.choice("route-mode", "all_match", "first_match") == "first_match"
 	s.choice("execution.runtime-mode", "streaming")
 	if n, err := strconv.Atoi(cmp.Or(s.take("parallelism"), "1")); err != nil || n < 1 {
-		s.failf("the option parallelism must be a positive number")
+		s.failf("parallelism", "the option parallelism must be a positive number")
 	} else if n > 1 {
 		p.Warnings = append(p.Warnings, "parallelism has no effect: one task writes all tables, with all its cores")
 	}
+	p.hasZone = s.options["local-time-zone"] != ""
 	zone := cmp.Or(s.take("local-time-zone"), "UTC")
 	p.settings = expr.Settings{Zone: time.UTC, FailOnOverflow: true}
 	if t, err := time.Parse("-07:00", strings.TrimPrefix(strings.TrimPrefix(zone, "GMT"), "UTC")); err == nil {
 		_, offset := t.Zone()
 		p.settings.Zone = time.FixedZone(zone, offset)
 	} else if p.settings.Zone, err = time.LoadLocation(zone); err != nil {
-		s.failf("the option local-time-zone must be a zone such as UTC or Asia/Shanghai")
+		s.failf("local-time-zone", "the option local-time-zone must be a zone such as UTC or Asia/Shanghai")
 	}
 	s.finish()
 }
@@ -206,7 +152,8 @@ func (p *Pipeline) readChanges(source, sink *section) {
 				return !strings.Contains("."+kind+".", "."+word+".")
 			})
 			if all = append(all, found...); len(found) == 0 {
-				sink.failf("the option %s has %s, which is no part of %s", key, word, strings.Join(allChanges, ", "))
+				sink.failf(key, "the option %s has %s, which is no part of %s", key, word,
+					strings.Join(allChanges, ", "))
 			}
 		}
 		return all
@@ -248,7 +195,7 @@ func (p *Pipeline) readEnds(source, sink *section) {
 	if open := mirrortable.Sources[p.sourceType]; open != nil {
 		p.source, err = open(&connect.Table{Options: source.options, Zone: p.settings.Zone}, p.tables.database)
 		if err != nil {
-			source.failf("%w", err)
+			source.fail(err)
 			return
 		}
 		p.Warnings = append(p.Warnings, p.source.Warnings()...)
@@ -258,12 +205,14 @@ func (p *Pipeline) readEnds(source, sink *section) {
 			Remedy:  "correct the url of sink, or add a route to a sink-table that the option tables does not match",
 		}}
 	}
-	if open := mirrortable.Targets[kind(sink, slices.Collect(maps.Keys(mirrortable.Targets)))]; open != nil {
+	p.targetType = kind(sink, slices.Collect(maps.Keys(mirrortable.Targets)))
+	open := mirrortable.Targets[p.targetType]
+	if open != nil {
 		if p.target, err = open(sink.options); err == nil {
 			err = p.tryTarget()
 		}
 		if err != nil {
-			sink.failf("%w", err)
+			sink.fail(err)
 		}
 	}
 }

@@ -33,18 +33,18 @@ func readTransform(s *section) *transform {
 	var err error
 	if text := strings.TrimSpace(s.take("projection")); text != "" {
 		if t.items, err = parseProjection(text); err != nil {
-			s.failf("the option projection: %w", err)
+			s.failf("projection", "the option projection: %w", err)
 		}
 	}
 	if text := s.take("filter"); strings.TrimSpace(text) != "" {
 		if t.filter, err = syntax.ParseExpr(&syntax.Source{Text: text}); err != nil {
-			s.failf("the option filter: %w", err)
+			s.failf("filter", "the option filter: %w", err)
 		}
 	}
 	for _, pair := range splitList(s.take("table-options"), cmp.Or(s.take("table-options.delimiter"), ",")) {
 		key, value, ok := strings.Cut(pair, "=")
 		if t.properties[strings.TrimSpace(key)] = strings.TrimSpace(value); !ok {
-			s.failf("the option table-options must be a list of KEY=VALUE")
+			s.failf("table-options", "the option table-options must be a list of KEY=VALUE")
 		}
 	}
 	s.take("description")
@@ -79,7 +79,8 @@ type input struct {
 	*dblog.Definition
 	rule    *transform
 	fields  []types.Field
-	names   []string // of its result
+	visible map[string]*expr.Expr // the fields and the metadata, by name
+	names   []string              // of its result
 	columns map[string]*expr.Expr
 	filter  *expr.Expr // nil: all rows
 	key     []string
@@ -106,6 +107,7 @@ func (p *Pipeline) bind(t *dblog.Definition) (_ *input, err error) {
 		}
 		visible[f.Name] = expr.Column(i, in.fields[i].Type)
 	}
+	in.visible = maps.Clone(visible)
 	if err := in.project(p.settings, visible); err != nil {
 		return nil, fmt.Errorf("its projection: %w", err)
 	}

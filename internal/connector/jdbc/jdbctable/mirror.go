@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/internal/connector/shared/mirrortable"
+	"github.com/flink-go/flink-go/internal/sql/connect/option"
 )
 
 // MirrorTarget returns the function that reads the options of a database as the target of a mirror. quote returns a
@@ -17,7 +18,7 @@ func MirrorTarget(
 	const sessions = 48 // PostgreSQL allows 100 by default.
 	return func(options map[string]string) (*mirrortable.Target, error) {
 		if !slices.ContainsFunc(schemes, func(s string) bool { return strings.HasPrefix(options["url"], "jdbc:"+s+":") }) {
-			return nil, fmt.Errorf("the option url must begin with jdbc:%s://", schemes[0])
+			return nil, option.Errorf("url", "the option url must begin with jdbc:%s://", schemes[0])
 		}
 		table := func(name, _ []string, properties map[string]string) (map[string]string, error) {
 			if len(name) != 2 || len(properties) > 0 {

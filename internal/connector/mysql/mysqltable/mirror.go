@@ -14,13 +14,22 @@ import (
 	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
 	"github.com/flink-go/flink-go/internal/connector/shared/mirrortable"
 	"github.com/flink-go/flink-go/internal/sql/connect"
+	"github.com/flink-go/flink-go/internal/sql/connect/option"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
 func init() {
 	mirrortable.Sources["mysql"] = newMirrored
-	mirrortable.Targets["mysql"] = jdbctable.MirrorTarget(mysql.QuoteName, 0, "mysql", "mariadb")
+	mirrortable.Targets["mysql"] = newMirrorTarget
+}
+
+func newMirrorTarget(options map[string]string) (*mirrortable.Target, error) {
+	target, err := jdbctable.MirrorTarget(mysql.QuoteName, 0, "mysql", "mariadb")(options)
+	if err == nil {
+		target.Instants = "1970-01-01 00:00:01 to 2038-01-19"
+	}
+	return target, err
 }
 
 // mirrored is a server as the source of a mirror.
@@ -42,7 +51,7 @@ func newMirrored(t *connect.Table, database string) (mirrortable.Source, error) 
 		return nil, err
 	}
 	if database != "" {
-		return nil, errors.New(`each pattern in tables must be DATABASE.TABLE: write \. for any character`)
+		return nil, option.Errorf("tables", `each pattern in tables must be DATABASE.TABLE: write \. for any character`)
 	}
 	o["connector"], o["database-name"], o["table-name"] = "mysql-cdc", "any", "any"
 	warnings, err := mirrortable.WarningsOf(t)

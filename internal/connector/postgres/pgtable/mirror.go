@@ -12,6 +12,7 @@ import (
 	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
 	"github.com/flink-go/flink-go/internal/connector/shared/mirrortable"
 	"github.com/flink-go/flink-go/internal/sql/connect"
+	"github.com/flink-go/flink-go/internal/sql/connect/option"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -38,7 +39,8 @@ func newMirrored(t *connect.Table, database string) (mirrortable.Source, error) 
 	case err != nil:
 		return nil, err
 	case database == "":
-		return nil, errors.New("each pattern in tables must be DATABASE.SCHEMA.TABLE, with the name of the same database")
+		return nil, option.Errorf("tables",
+			"each pattern in tables must be DATABASE.SCHEMA.TABLE, with the name of the same database")
 	case t.Options["slot.name"] == "":
 		return nil, errors.New("the option slot.name is missing")
 	}

@@ -4,7 +4,6 @@ package mirrortable
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
 	"github.com/flink-go/flink-go/internal/sql/connect"
+	"github.com/flink-go/flink-go/internal/sql/connect/option"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
@@ -60,6 +60,8 @@ type Target struct {
 	Sessions int
 	// NameBytes is the length at which it would cut a name, or 0.
 	NameBytes int
+	// Instants names the range of its columns for TIMESTAMP_LTZ, or is "" if they hold all values.
+	Instants string
 	// CommitInterval is the least time between two commits of a table. If it is set, the transactions of a checkpoint
 	// have all that earlier ones have left uncommitted.
 	CommitInterval time.Duration
@@ -100,7 +102,7 @@ func Only(options map[string]string, patterns ...string) error {
 			return ok || pattern == key+"="+options[key]
 		}
 		if !slices.ContainsFunc(patterns, matches) {
-			return fmt.Errorf("a mirror does not support the option %s, or not with this value: remove it", key)
+			return option.Errorf(key, "a mirror does not support the option %s, or not with this value: remove it", key)
 		}
 	}
 	return nil
