@@ -1,6 +1,7 @@
 package cep_test
 
 import (
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -85,7 +86,11 @@ func TestResultsEqualThoseOfFlink(t *testing.T) {
 			}
 		}
 	}
-	if counts["equal"] != 825 || len(counts) != len(differences)+2 {
-		t.Errorf("got %v, want 825 equal results and some of each difference", counts)
+	want := map[string]int{"equal": 951, "tie in a skip strategy": 2}
+	for i, count := range []int{55, 10, 25, 5, 2} {
+		want[differences[i].name] = count
+	}
+	if !maps.Equal(counts, want) {
+		t.Errorf("got %v, want %v", counts, want)
 	}
 }

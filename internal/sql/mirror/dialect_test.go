@@ -126,7 +126,10 @@ func TestExpressionsAreEqualToFlinkCDCsOrReported(t *testing.T) {
 	}
 	t.Log(verdicts)
 	const reasons = 15 // Each warning but those of the zone and the namespace is the only one for some difference.
-	want := map[string]int{}
+	want := map[string]int{
+		"equal": 1430, "equal despite a warning": 785, "warned": 995, "an overflow fails the table": 79, "refused": 44,
+		"refused by Flink CDC": 667,
+	}
 	if *recording == storedResults && (!maps.Equal(verdicts, want) || len(onlyReasons) != reasons) {
 		t.Errorf("got %v, want %v; the reasons are %v", verdicts, want, onlyReasons)
 	}
