@@ -122,12 +122,13 @@ race-compile: $(TOOLS)/sample
 
 # Build flags for a Go runtime whose scheduling repeats with the seed.
 SEEDED   = $$(go run ./internal/testkit/simtest/seeded)
-SIMULATE = $(CURDIR)/.cache/sim.test -test.v -test.timeout 40m -test.run '^(TestSeeds|TestExactlyOnce)$$'
+SCENARIOS = TestSeeds|TestExactlyOnce|TestRefillsAndRollouts
+SIMULATE = $(CURDIR)/.cache/sim.test -test.v -test.timeout 2h -test.run '^($(SCENARIOS))$$'
 
 sim: ## Simulated clusters with 10,000 seeds, in two processes (SEEDS=n from FIRST, SEED=n for one)
 	@mkdir -p .cache
 	go test $(SEEDED) -c -o .cache/sim.test ./internal/testkit/sim
-	cd internal/testkit/sim && $(CURDIR)/.cache/sim.test -test.run '^TestSeedsRepeat$$'
+	cd internal/testkit/sim && $(CURDIR)/.cache/sim.test -test.run '^(TestSeedsRepeat|TestClocksJumpAndDiffer)$$'
 	@cd internal/testkit/sim; if [ -n "$(SEED)" ]; then $(SIMULATE) -seed $(or $(SEED),0); exit; fi; \
 	n=$$((($(or $(SEEDS),10000) + 1) / 2)); failed=0; \
 	$(SIMULATE) -seeds $$n -first $(or $(FIRST),1) & \

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/dispatcher"
+	"github.com/flink-go/flink-go/scheduler"
 )
 
 // replaceKilled starts a TaskManager, now or after Plan.Absence.
@@ -71,4 +73,15 @@ func (c *cluster) successor(old dispatcher.JobMaster, job *graph.JobGraph, trial
 		c.report.Recovered++
 	}
 	return dispatcher.Successor(old, job, trial)
+}
+
+// successors is how often a job has moved so far.
+func (c *cluster) successors() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.report.Moved + c.report.Recovered
+}
+
+func (c *cluster) adaptivity(job *graph.JobGraph) scheduler.Adaptivity {
+	return cmp.Or(c.plan.AdaptivityOf[job.ID], c.plan.Adaptivity)
 }

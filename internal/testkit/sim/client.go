@@ -169,7 +169,7 @@ func (c *Client) operation(ctx context.Context, in *pb.TriggerCheckpointRequest)
 		if err != nil || r.GetDone() {
 			return r, err
 		}
-		time.Sleep(2*time.Millisecond + 1)
+		time.Sleep(max(c.cluster.plan.ClientPause, 2*time.Millisecond) + 1)
 	}
 }
 

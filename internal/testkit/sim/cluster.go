@@ -19,6 +19,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/testkit/simtest"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/registry"
@@ -39,6 +40,12 @@ type Plan struct {
 	Program             *Program  // what the one job runs; nil: simulated tasks, which process nothing
 	Crash               *Crash    // of a process of a Program; nil: none
 	Outage              Outage    // of the registry
+
+	Revision     string                              // cluster.revision of the first processes; see Rollout
+	ClockJumps   int                                 // the wall clock of a process jumps; unless it is 0, all clocks also differ from the start
+	AdaptivityOf map[core.JobID]scheduler.Adaptivity // replaces Adaptivity for single jobs
+	MoveTimeout  time.Duration                       // of slot requests and the steps of a move; 0: minutes
+	ClientPause  time.Duration                       // between two looks at an operation; 0: 2 ms
 
 	Adaptivity scheduler.Adaptivity // of all jobs
 	Absence    time.Duration        // a TaskManager that is killed is replaced up to so much later
@@ -93,6 +100,9 @@ type cluster struct {
 	crash    *crasher          // nil: no process crashes at a step
 	lingers  []*lingering
 
+	clocks    clocks
+	revisions revisions
+
 	registry *registry.Memory
 	jm       *jobManager   // leads
 	past     []*jobManager // those that led before and do not know yet that they do not
@@ -119,11 +129,14 @@ type lingering struct {
 type taskManager struct {
 	name string
 	te   *taskexecutor.TaskExecutor
+
+	revision string
 }
 
 // Run simulates one cluster from start to end. It must be called inside a synctest bubble. The error says which
 // invariant does not hold.
 func Run(seed uint64, plan Plan) (Report, error) {
+	defer new(simtest.Clock).Use()() // The processes can then measure durations from the driver's times.
 	out := plan.Log
 	if out == nil {
 		out = io.Discard
@@ -135,6 +148,9 @@ func Run(seed uint64, plan Plan) (Report, error) {
 		c.crash = &crasher{plan: *plan.Crash, tms: plan.TaskManagers, network: c.network, workers: map[string]*simulatedProcess{}, started: map[string]int{}}
 		c.wires.crash = c.crash
 	}
+	c.clocks.rng = rand.New(rand.NewPCG(seed, 14))
+	c.revisions.jobManagers, c.revisions.taskManagers = plan.Revision, plan.Revision
+	c.revisions.agreed.Store(plan.Revision)
 	begin := time.Now()
 	err := c.run()
 	c.report.Overlapped = c.crash != nil && c.crash.reads == 3
@@ -172,6 +188,7 @@ func (c *cluster) run() error {
 	for _, tm := range c.tms {
 		tm.te.Close(context.Background()) // one that has given up says so again
 	}
+	c.jm.stopRollout()
 	err = errors.Join(err, c.jm.disp.Close(), c.jm.rm.Close())
 	c.wg.Wait()
 	return err
@@ -197,6 +214,7 @@ func (c *cluster) addTaskManager() error {
 	c.born++
 	name := fmt.Sprintf("tm%d", c.born)
 	node, view := c.network.node(name), c.view(name)
+	defer c.boot(node)()
 	listen := func() net.Listener { return &listener{addr: dataAddr(name + ":1"), gone: make(chan struct{})} }
 	var run taskexecutor.Workers = &workers{c.network, name, c.world}
 	var settings map[string]string
@@ -209,7 +227,7 @@ func (c *cluster) addTaskManager() error {
 		}
 	}
 	te, err := taskexecutor.New(taskexecutor.Config{Resource: core.ResourceID(name), Host: name, DataHost: name, Slots: c.plan.Slots, Service: node,
-		ResourceManagers: view.resourceManagers, Leader: view.leader,
+		ResourceManagers: view.resourceManagers, Leader: view.leader, Revision: c.revisions.taskManagers,
 		Listen:  func() (net.Listener, error) { return listen(), nil },
 		Random:  rand.New(rand.NewPCG(c.rng.Uint64(), 3)).Float64, // called by one goroutine
 		Workers: run, Settings: settings, Log: c.log.With("node", name),
@@ -220,7 +238,7 @@ func (c *cluster) addTaskManager() error {
 	if err := te.Start(); err != nil {
 		return err
 	}
-	c.tms = append(c.tms, &taskManager{name, te})
+	c.tms = append(c.tms, &taskManager{name: name, te: te, revision: c.revisions.taskManagers})
 	return nil
 }
 
@@ -378,6 +396,7 @@ func (c *cluster) next(it *item) error {
 		}
 		return nil
 	}
+	c.jumpClock()
 	what := "deliver"
 	dice := c.rng.IntN(1000)
 	switch {

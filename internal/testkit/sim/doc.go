@@ -9,7 +9,8 @@
 // TestSeeds checks slots and scheduling with tasks that process nothing. TestExactlyOnce runs real tasks with in-memory
 // connections, on a Disk that fails, stalls and loses replies. Partitioned TaskManagers keep running for a while, and a
 // script acts as the user. Committed output must be exact, every retained checkpoint restorable at any time, and no
-// other file left. TestShapes runs the generated jobs of internal/testkit/shapes.
+// other file left. TestShapes runs the generated jobs of internal/testkit/shapes. TestRefillsAndRollouts moves fixed,
+// adaptive and reactive jobs. With the seeded runtime, the wall clocks of the processes also differ and jump.
 //
 // A Crash kills a process at a given checkpoint step; TestCrashAtEveryCheckpointStep tries each.
 package sim

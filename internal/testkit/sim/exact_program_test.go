@@ -140,6 +140,7 @@ func newExact(seed uint64, dir func() string) *exact {
 	if rng := rand.New(rand.NewPCG(seed, 10)); rng.IntN(5) == 0 {
 		x.plan.Outage = Outage{After: ms(rng, 0, 200), Length: ms(rng, 10, 20_000)}
 	}
+	x.plan.ClockJumps = 20 * int(seed%2)
 	return x
 }
 

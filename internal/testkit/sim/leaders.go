@@ -13,13 +13,13 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/leader/rollout"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/dispatcher"
 	"github.com/flink-go/flink-go/runtime/jobmaster"
 	"github.com/flink-go/flink-go/runtime/registry"
 	"github.com/flink-go/flink-go/runtime/resourcemanager"
-	"github.com/flink-go/flink-go/scheduler"
 	"github.com/flink-go/flink-go/slots"
 )
 
@@ -31,6 +31,8 @@ type jobManager struct {
 	rm     *resourcemanager.ResourceManager
 	disp   *dispatcher.Dispatcher
 	until  time.Time // when it ends, if it leads no more
+
+	stopRollout func()
 }
 
 // lead makes a new JobManager the leader.
@@ -38,13 +40,14 @@ func (c *cluster) lead() error {
 	c.sessions++
 	jm := &jobManager{name: fmt.Sprintf("jm%d", c.sessions)}
 	jm.node = c.network.node(jm.name)
+	defer c.boot(jm.node)()
 	jm.leader = c.registry.Lead(&pb.RegistryLead{Member: jm.name, RpcAddress: jm.name})
 	token := registry.TokenOf(jm.leader.GetEpoch())
 	log, files := c.log.With("node", jm.name), c.storageOf(jm.name)
 	heartbeat := rpc.HeartbeatConfig{Interval: heartbeatInterval, Timeout: heartbeatTimeout}
 	var err error
 	jm.rm, err = resourcemanager.New(resourcemanager.Config{Service: jm.node, Token: token, Log: log, Heartbeat: heartbeat, CallTimeout: rmCallTimeout,
-		Slots: slots.ManagerConfig{StartUp: time.Minute}})
+		Slots: slots.ManagerConfig{StartUp: time.Minute}, Revision: c.revisions.jobManagers})
 	if err != nil {
 		return err
 	}
@@ -57,11 +60,20 @@ func (c *cluster) lead() error {
 		if c.plan.Program != nil {
 			config.Storage, config.Checkpointing.Directory, config.Checkpointing.SavepointDir = files, checkpointDir, savepointDir
 		}
+		if c.plan.MoveTimeout > 0 {
+			config.SlotRequestTimeout, config.RescaleTimeout = c.plan.MoveTimeout, c.plan.MoveTimeout
+		}
 		return config
 	}
 	jm.disp = dispatcher.New(dispatcher.Config{
 		Log: log, Registry: reached{c.registry, c.network, jm.name, c.inOutage}, Epoch: jm.leader.GetEpoch(), TakeOverTimeout: takeOverTimeout, Storage: files,
-		Cluster: jm.rm, Adaptivity: func(*graph.JobGraph) scheduler.Adaptivity { return c.plan.Adaptivity },
+		Cluster: jm.rm, Adaptivity: c.adaptivity,
+		Destination: func(ctx context.Context, next *graph.JobGraph) ([]core.ResourceID, error) {
+			if c.plan.Revision == "" {
+				return nil, nil
+			}
+			return rollout.Destination(ctx, jm.rm, next)
+		},
 		Successor: c.successor,
 		NewJobMaster: func(job *graph.JobGraph, start dispatcher.Start) (dispatcher.JobMaster, error) {
 			config := configOf(job)
@@ -77,7 +89,7 @@ func (c *cluster) lead() error {
 	if err := jm.node.Serve(dispatcher.EndpointName, token, jm.disp); err != nil {
 		return err
 	}
-	c.jm = jm
+	c.jm, jm.stopRollout = jm, c.leadRollout(jm)
 	for _, v := range c.views {
 		v.tell(c.network, jm)
 	}
@@ -151,6 +163,7 @@ func (c *cluster) endPast(now time.Time) {
 
 func (c *cluster) finishPast(jm *jobManager) {
 	c.wg.Go(func() {
+		jm.stopRollout()
 		_ = jm.disp.Close()
 		_ = jm.rm.Close()
 	})

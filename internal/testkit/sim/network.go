@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/testkit/simtest"
 	"github.com/flink-go/flink-go/rpc"
 )
 
@@ -47,6 +48,7 @@ type Node struct {
 	rpc.Connectors
 	network *Network
 	name    string
+	clock   simtest.Clock
 	mu      sync.Mutex
 	served  map[string]served
 }
@@ -267,5 +269,6 @@ func (nd *Node) receive(ctx context.Context, to rpc.Address, call *rpc.Invocatio
 	if err := rpc.CheckToken(call.Method, to.Endpoint, s.token, to.Token); err != nil {
 		return nil, err
 	}
+	defer nd.clock.Use()()
 	return call.Do(ctx, s.gateway)
 }

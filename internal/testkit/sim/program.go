@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -131,7 +132,7 @@ type programKey struct {
 }
 
 func keyOf(job *graph.JobGraph) programKey {
-	return programKey{job.ID, rescale.Planned(job).Hash, job.Program.Name}
+	return programKey{cmp.Or(job.RefillOf, job.ID), rescale.Planned(job).Hash, job.Program.Name}
 }
 
 // inProcess makes the workers of a TaskManager that run the program.
@@ -146,7 +147,10 @@ func (c *cluster) inProcess(name string) *taskexecutor.InProcess {
 			if !ok {
 				return nil, core.E("find program", core.NotFound, spec.Job.String(), errors.New("it was not submitted"))
 			}
-			return rescale.Follow(job.(*graph.Compiled), &submitted), nil
+			compiled := *rescale.Follow(job.(*graph.Compiled), &submitted)
+			own := *compiled.Job // A filling job has the program of the job that it refills.
+			own.ID, own.RefillOf, compiled.Job = submitted.ID, submitted.RefillOf, &own
+			return &compiled, nil
 		},
 		Dial:     c.wires.dialer(name),
 		GoTimers: true, OpenStateDisk: c.plan.Program.OpenStateDisk,

@@ -127,6 +127,7 @@ func TestSeedsRepeat(t *testing.T) {
 	runs := []func(uint64) Report{
 		func(seed uint64) Report { return runSeed(t, seed, DefaultPlan()) },
 		func(seed uint64) Report { return exactSeed(t, seed) },
+		func(seed uint64) Report { return movesSeed(t, seed, new(moveCounts)) },
 	}
 	for _, seed := range seedRange(40) {
 		for i, run := range runs {

@@ -41,7 +41,44 @@ func retake(now int64) uint32 {
 		return 0
 	}
 	lastRetake = now`},
+	// Each goroutine has a wall clock, which those that it starts inherit; see simtest.Clock.
+	{"runtime/runtime2.go", "valgrindStackID uintptr", "valgrindStackID uintptr\nwallOffset *int64"},
+	{"runtime/proc.go", "newg.bubble = callergp.bubble", `newg.bubble = callergp.bubble
+		newg.wallOffset = callergp.wallOffset`},
+	{"runtime/time.go", "func time_runtimeNow() (sec int64, nsec int32, mono int64) {", wallClock},
+	{"runtime/time.go", "//go:linkname time_runtimeNano time.runtimeNano", swapWallOffset},
+	{"time/sleep.go", "func AfterFunc(d Duration, f func()) *Timer {", afterFunc},
 }
+
+// wallClock adds a monotonic reading, which a bubble otherwise omits. Durations then ignore jumps, as in a real process.
+const wallClock = `func time_runtimeNow() (sec int64, nsec int32, mono int64) {
+	if gp := getg(); gp.bubble != nil && gp.wallOffset != nil {
+		wall := gp.bubble.now + *gp.wallOffset
+		return wall / 1e9, int32(wall % 1e9), gp.bubble.now
+	}`
+
+const swapWallOffset = `//go:linkname time_swapWallOffset time.swapWallOffset
+func time_swapWallOffset(offset *int64) (before *int64) {
+	gp := getg()
+	before, gp.wallOffset = gp.wallOffset, offset
+	return before
+}
+
+//go:linkname time_runtimeNano time.runtimeNano`
+
+// afterFunc exports swapWallOffset, and gives the goroutine of a timer the clock of the one that has set it.
+const afterFunc = `//go:linkname swapWallOffset
+func swapWallOffset(offset *int64) *int64
+
+func SwapWallOffset(offset *int64) *int64 { return swapWallOffset(offset) }
+
+func AfterFunc(d Duration, call func()) *Timer {
+	offset := swapWallOffset(nil)
+	swapWallOffset(offset)
+	f := func() {
+		swapWallOffset(offset)
+		call()
+	}`
 
 // random replaces the head of runtime.rand. Maps derive their order from the simulated time and do not advance the
 // bubble's sequence, because caches create maps only in the first simulation of a process.
