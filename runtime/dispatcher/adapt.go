@@ -155,7 +155,7 @@ func (d *Dispatcher) claimOf(r *jobManagerRunner) scheduler.Claim {
 	if mv := r.move; mv != nil {
 		job = mv.to
 		c.Move = &scheduler.Moving{
-			Slots: scheduler.SlotsOf(mv.to), Leaves: mv.leaves != nil, Own: mv.own,
+			Slots: scheduler.SlotsOf(mv.to), Leaves: mv.core.Leaves() != nil, Own: mv.own,
 			Planned: mv.kind == move.Rescale, Certain: !mv.core.Supersedable(),
 		}
 	}

@@ -42,17 +42,18 @@ func (d *Dispatcher) changeBegins(r *jobManagerRunner, mv *jobMove) {
 		c.Kind = changes.Rollback
 	case mv.kind == move.Upgrade:
 		c.Kind = changes.Upgrade
-	case mv.keeps:
+	case mv.route == move.Store:
 		c.Kind = changes.Bounds
-	case mv.recovers && !r.adaptation.condition.Ran:
+	case mv.route == move.Recover && !r.adaptation.condition.Ran:
 		c.Kind = changes.Start
-	case mv.own && mv.leaves != nil:
+	case mv.own && mv.core.Leaves() != nil:
 		c.Kind = changes.Drain
-	case mv.recovers:
+	case mv.route == move.Recover:
 		c.Kind = changes.Recovery
 	}
 	mv.change = r.changes.Begin(time.Now(), c, mv.from, mv.to)
-	if mv.recovers || mv.keeps { // It is stored with the graph in a moment, and another write would delay that.
+	if mv.route == move.Recover || mv.route == move.Store {
+		// It is stored with the graph in a moment, and another write would delay that.
 		r.changes.latest.Store(new(r.changes.Snapshot()))
 		return
 	}
@@ -70,7 +71,7 @@ func (r *jobManagerRunner) changeAdvances(mv *jobMove, step move.Step) {
 // changeReported notes the outcome of a move.
 func (d *Dispatcher) changeReported(r *jobManagerRunner, mv *jobMove) {
 	r.changes.Report(time.Now(), failureText(r.moves[mv.trigger]), mv.preloaded, mv.notPreloaded)
-	if !mv.recovers || !mv.core.Installed() { // else the write would compete with the start of the tasks
+	if mv.route != move.Recover || !mv.core.Installed() { // else the write would delay the start of the tasks
 		d.storeChanges(r)
 	}
 }

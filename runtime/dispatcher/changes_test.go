@@ -25,7 +25,7 @@ func (b *bench) onlyChange(id core.JobID) (c scheduler.Change, rescales int) {
 
 // The history agrees with the graph that the next leader runs, and stays in the result of the job.
 func TestChangesSurviveLeaderAndJob(t *testing.T) {
-	for settled, want := range map[bool]string{false: changes.Failed, true: changes.Succeeded} {
+	for passed, want := range map[bool]string{false: changes.Failed, true: changes.Succeeded} {
 		synctest.Test(t, func(t *testing.T) {
 			m := registry.NewMemory()
 			x := newMover(t, func(c *Config) { c.Registry, c.Epoch = m, m.Lead(&pb.RegistryLead{Member: "jm"}).GetEpoch() })
@@ -39,14 +39,14 @@ func TestChangesSurviveLeaderAndJob(t *testing.T) {
 			if c, _ := x.onlyChange(g.ID); c.Kind != changes.Grow || c.Step != "trying the new graph" || c.Vertices[0].To != 4 {
 				t.Errorf("in progress: %+v", c)
 			}
-			if settled {
-				close(x.successors[0].settles)
+			if passed {
+				close(x.successors[0].established)
 				synctest.Wait()
 			}
 			x.close()
 			next := session(t, m, nil, nil)
 			master := next.master(g.ID)
-			if c, n := next.onlyChange(g.ID); c.Outcome != want || (n == 1) != settled {
+			if c, n := next.onlyChange(g.ID); c.Outcome != want || (n == 1) != passed {
 				t.Errorf("under the next leader: %+v, %d rescales", c, n)
 			}
 			master.end(core.JobFinished, nil)

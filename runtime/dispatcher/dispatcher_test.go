@@ -47,19 +47,21 @@ type fakeMaster struct {
 	waits               string        // what the job waits for; if set, none of its tasks runs
 	slow                time.Duration // delay of Suspend and Close
 
-	triggers   []string
-	location   string // checkpoint location; if set, checkpoints complete immediately
-	newest     string // path of a newer checkpoint that has subsumed them
-	restarts   int
-	fenced     bool  // Snapshot fails
-	closeErr   error // returned by Close
-	suspended  bool
-	settles    chan struct{} // closed when all tasks are running
-	restoreDir string        // the directory that the job would restore from after a failure
+	triggers    []string
+	location    string // checkpoint location; if set, checkpoints complete immediately
+	newest      string // path of a newer checkpoint that has subsumed them
+	restarts    int
+	fenced      bool  // Snapshot fails
+	closeErr    error // returned by Close
+	suspended   bool
+	unaligned   bool
+	steps       []string      // the calls that a move has made
+	established chan struct{} // closed when all tasks are running
+	restoreDir  string        // the directory that the job would restore from after a failure
 }
 
 func newFakeMaster(job *graph.JobGraph) *fakeMaster {
-	return &fakeMaster{job: job, ended: make(chan struct{}), gone: make(chan struct{}), settles: make(chan struct{})}
+	return &fakeMaster{job: job, ended: make(chan struct{}), gone: make(chan struct{}), established: make(chan struct{})}
 }
 
 func (m *fakeMaster) Start() error { return m.start }
@@ -163,12 +165,12 @@ func (m *fakeMaster) Suspend(context.Context) error {
 
 func (m *fakeMaster) Settled(ctx context.Context) error {
 	select {
-	case <-m.settles:
+	case <-m.established:
 		return nil
 	default:
 	}
 	select {
-	case <-m.settles:
+	case <-m.established:
 		return nil
 	case <-m.ended:
 		return core.E("wait for tasks", core.Conflict, m.job.ID.String(), errors.New("ended"))

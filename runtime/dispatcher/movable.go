@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/flink-go/flink-go/core"
@@ -23,7 +24,7 @@ func movable(m JobMaster) jobmasterapi.Movable {
 	return basicMaster{m}
 }
 
-// basicMaster adapts a JobMaster without the optional methods. A move then prepares nothing and cancels the tasks.
+// basicMaster adapts a JobMaster from outside this module. A move then prepares nothing and cancels the tasks.
 type basicMaster struct{ JobMaster }
 
 func (basicMaster) Reserve(context.Context, jobmasterapi.Switch) error { return nil }
@@ -33,6 +34,28 @@ func (basicMaster) Interrupt(string, error)                            {}
 func (basicMaster) StandBack(bool)                                     {}
 func (basicMaster) Show(*graph.JobGraph)                               {}
 func (basicMaster) Unaligned() bool                                    { return false }
+
+func (basicMaster) CheckpointFolder() string { return "" }
+
+func (basicMaster) RestorePoint(context.Context) (move.Checkpoint, error) {
+	return move.Checkpoint{}, nil
+}
+
+func (basicMaster) Preload(context.Context, jobmasterapi.Switch) (move.Preloaded, error) {
+	return move.Preloaded{}, errors.ErrUnsupported
+}
+
+// HandOver is the one method of a move that a JobMaster outside this module can have.
+func (m basicMaster) HandOver(job *graph.JobGraph, trial bool) (JobMaster, error) {
+	own, ok := m.JobMaster.(interface {
+		HandOver(*graph.JobGraph, bool) (JobMaster, error)
+	})
+	if !ok {
+		return nil, core.E("succeed job master", core.Internal, job.ID.String(),
+			fmt.Errorf("a %T has no successor", m.JobMaster))
+	}
+	return own.HandOver(job, trial)
+}
 
 func (basicMaster) MoveLimits() move.Limits {
 	return move.Limits{Step: 5 * time.Minute, Slots: 5 * time.Minute}

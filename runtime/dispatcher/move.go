@@ -21,6 +21,7 @@ import (
 // moveTarget is the immutable goal of a move: a rescale, an upgrade or a rollback.
 type moveTarget struct {
 	kind     move.Kind
+	route    move.Route
 	to       *graph.JobGraph
 	version  *pb.JobVersion          // of `to`, in an upgrade
 	script   string                  // the digest of that version's, for a SQL job
@@ -29,8 +30,14 @@ type moveTarget struct {
 	rollback bool
 	reason   string // why it moves; "" if a user has asked for it
 	own      bool   // the Adapter has asked for it
-	recovers bool   // see move.Plan
-	keeps    bool   // see move.Plan
+}
+
+// plainRoute returns the route of a job's move that has no reason for another one.
+func plainRoute(job *graph.JobGraph) move.Route {
+	if job.Config.Staged() {
+		return move.Rerun
+	}
+	return move.Planned
 }
 
 // jobMove executes the effects of the move.Move state machine. It belongs to the main goroutine.
@@ -40,7 +47,6 @@ type jobMove struct {
 	change     int // its number in the job's history
 	from       *graph.JobGraph
 	core       *move.Move
-	leaves     []core.ResourceID // draining TaskManagers
 	superseded bool
 	over       chan struct{} // closed when it is released
 
@@ -131,7 +137,7 @@ func (d *Dispatcher) awaitOwnMove(ctx context.Context, op string, r *jobManagerR
 		if mv == nil || !mv.own {
 			return nil, nil
 		}
-		if mv.core.Step() < move.Halting {
+		if mv.core.Step().LeavesJobRunning() {
 			d.supersede(r, "a client has asked for another change")
 		}
 		return mv.over, nil
@@ -151,15 +157,14 @@ func (d *Dispatcher) awaitOwnMove(ctx context.Context, op string, r *jobManagerR
 func (d *Dispatcher) startMove(r *jobManagerRunner, target moveTarget, trigger string) {
 	mv := &jobMove{
 		moveTarget: target, trigger: trigger, from: r.job, master: r.master, stopWork: func() {}, stopTick: func() {},
-		leaves: d.leavable(r, target.to), over: make(chan struct{}),
+		over: make(chan struct{}),
 	}
 	if r.moves == nil {
 		r.moves = map[string]scheduler.CheckpointOperation{}
 	}
 	r.move, r.moves[trigger] = mv, scheduler.CheckpointOperation{Kind: string(mv.kind)}
 	d.recount(r)
-	m, canHalt := r.master.(jobmasterapi.Movable)
-	_, preloads := r.master.(jobmasterapi.Preloader)
+	m, full := r.master.(jobmasterapi.Movable)
 	needs := scheduler.SlotsOf(mv.to)
 	if mv.to.Config.Staged() { // it runs on what there is
 		needs = 1
@@ -170,11 +175,11 @@ func (d *Dispatcher) startMove(r *jobManagerRunner, target moveTarget, trigger s
 	}
 	var effects []move.Effect
 	mv.core, effects = move.Begin(time.Now(), move.Plan{
-		Kind: mv.kind, Job: r.id, Has: has, Needs: needs, Reruns: mv.from.Config.Staged(), Dormant: mv.from.Dormant,
+		Kind: mv.kind, Route: mv.route, Job: r.id, Has: has, Needs: needs, Dormant: mv.from.Dormant,
 		// A backpressured job with unaligned checkpoints waits for an aligned one only to keep its records in order.
-		Halts:   canHalt && (mv.kind == move.Upgrade || !m.Unaligned() || rescale.MustDrain(mv.from, mv.to)),
-		Refills: mv.refill != nil, DropsState: mv.to.Restore.AllowNonRestored, Limits: movable(r.master).MoveLimits(),
-		Relocates: mv.leaves != nil, Recovers: mv.recovers, Keeps: mv.keeps, Preloads: preloads,
+		Halts:      full && (mv.kind == move.Upgrade || !m.Unaligned() || rescale.MustDrain(mv.from, mv.to)),
+		DropsState: mv.to.Restore.AllowNonRestored, Limits: movable(r.master).MoveLimits(),
+		Leaves: d.leavable(r, mv.to), Preloads: full,
 	})
 	d.changeBegins(r, mv)
 	d.adaptSoon()
@@ -251,7 +256,7 @@ func (d *Dispatcher) reportMove(r *jobManagerRunner, mv *jobMove, failure error)
 	if mv.own && !mv.superseded {
 		d.adaptation.core.Moved(time.Now(), r.id, failure)
 	}
-	if mv.keeps && failure == nil && r.job == mv.from {
+	if mv.route == move.Store && failure == nil && r.job == mv.from {
 		r.job = mv.to
 		movable(mv.master).Show(d.cfg.Anchor(mv.to))
 	}

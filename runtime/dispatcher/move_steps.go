@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,11 +25,7 @@ type stepWork func(ctx context.Context) (move.Result, error)
 
 // Successor is the default of Config.Successor: it calls the JobMaster's optional HandOver method.
 func Successor(old JobMaster, job *graph.JobGraph, trial bool) (JobMaster, error) {
-	m, ok := old.(jobmasterapi.Rescalable)
-	if !ok {
-		return nil, core.E("succeed job master", core.Internal, job.ID.String(), fmt.Errorf("a %T has no successor", old))
-	}
-	return m.HandOver(job, trial)
+	return movable(old).HandOver(job, trial)
 }
 
 // runStep cancels the previous step's work and starts the next step.
@@ -38,22 +35,22 @@ func (d *Dispatcher) runStep(r *jobManagerRunner, mv *jobMove, step move.Step) {
 	mv.stopWork()
 	switch step {
 	case move.Starting:
-		if mv.recovers {
+		if mv.route == move.Recover {
 			r.record.staged.Store(nil)
 		} else {
 			r.record.staged.Store(d.installation(r, mv))
 		}
-		d.startSuccessor(r, mv, mv.to, !mv.recovers)
+		d.startSuccessor(r, mv, mv.to, mv.route != move.Recover)
 	case move.Reverting:
 		r.record.staged.Store(nil)
 		d.startSuccessor(r, mv, mv.from, false)
-	case move.Recovering:
+	case move.TakingOver:
 		d.recoverMoved(r, mv)
 	case move.Storing:
-		if mv.recovers || mv.keeps {
+		if mv.route == move.Recover || mv.route == move.Store {
 			r.record.staged.Store(d.installation(r, mv))
 		}
-		if mv.recovers {
+		if mv.route == move.Recover {
 			r.master = nil // it has ended, but the job has not
 		}
 		d.await(r, mv, d.workOf(r, mv, step))
@@ -102,15 +99,13 @@ func (d *Dispatcher) workOf(r *jobManagerRunner, mv *jobMove, step move.Step) st
 	master, from, halts := movable(mv.master), mv.core.From(), mv.core.Halts()
 	next := jobmasterapi.Switch{
 		ID: mv.switchID(), Job: d.cfg.Anchor(mv.to), Upgrade: mv.kind == move.Upgrade,
-		Destination: mv.core.Destination(), Leaves: mv.leaves, Recovers: mv.recovers,
+		Leaves: mv.core.Leaves(), Recovers: mv.route == move.Recover,
 	}
 	request := &pb.TriggerCheckpointRequest{
 		TriggerId: fmt.Sprintf("%s%d-%s", mv.kind, mv.work, mv.trigger), Kind: string(checkpoint.Periodic), Final: !halts,
 	}
-	preloader, _ := mv.master.(jobmasterapi.Preloader)
-	refillable, _ := mv.master.(jobmasterapi.Refillable)
 	if mv.refill != nil {
-		next.Joined, next.Provisional = mv.refill.joinedFolder(refillable), mv.refill.plan.Provisional()
+		next.Joined, next.Provisional = mv.refill.joinedFolder(master), mv.refill.plan.Provisional()
 	}
 	installation := r.record.staged.Load()
 	spare := r.adaptation.decision.Spare
@@ -121,11 +116,11 @@ func (d *Dispatcher) workOf(r *jobManagerRunner, mv *jobMove, step move.Step) st
 			if result.Slots, err = d.fixedSlots(ctx, spare); err == nil {
 				result.Job, err = inspect(ctx, master)
 			}
-			if err == nil && refillable != nil && (mv.refill != nil || mv.from.Dormant || mv.recovers) {
-				result.Job.Restores, err = refillable.RestorePoint(ctx)
+			if err == nil && (mv.refill != nil || mv.from.Dormant || mv.route == move.Recover) {
+				result.Job.Restores, err = master.RestorePoint(ctx)
 			}
 			if err == nil && d.cfg.Destination != nil {
-				result.Destination, err = d.cfg.Destination(ctx, mv.to)
+				result.Leaves, err = d.outsideDestination(ctx, master, mv.to)
 			}
 		case move.Checkpointing:
 			at, err = master.TakeCheckpoint(ctx, request)
@@ -134,7 +129,7 @@ func (d *Dispatcher) workOf(r *jobManagerRunner, mv *jobMove, step move.Step) st
 		case move.Filling:
 			err = d.fill(ctx, mv.refill)
 		case move.Joining:
-			if result.Checkpoint, err = refillable.RestorePoint(ctx); err == nil {
+			if result.Checkpoint, err = master.RestorePoint(ctx); err == nil {
 				err = d.join(ctx, mv.refill, result.Checkpoint, next.Joined, request.GetTriggerId())
 			}
 			return result, err
@@ -145,7 +140,7 @@ func (d *Dispatcher) workOf(r *jobManagerRunner, mv *jobMove, step move.Step) st
 		case move.Preparing:
 			err = master.Prepare(ctx, next)
 		case move.Preloading:
-			result.Preloaded, err = preloader.Preload(ctx, next)
+			result.Preloaded, err = master.Preload(ctx, next)
 		case move.Halting:
 			at, err = master.Halt(ctx, next.ID)
 		case move.Suspending:
@@ -242,6 +237,29 @@ func (d *Dispatcher) fixedSlots(ctx context.Context, spare int) (fixed *move.Slo
 		fixed = &move.Slots{Total: n.Total, Free: n.Free + spare}
 	}
 	return fixed, err
+}
+
+// outsideDestination returns the job's TaskManagers that Config.Destination does not list.
+func (d *Dispatcher) outsideDestination(
+	ctx context.Context, master JobMaster, next *graph.JobGraph,
+) (outside []core.ResourceID, _ error) {
+	destination, err := d.cfg.Destination(ctx, next)
+	if destination == nil || err != nil {
+		return nil, err
+	}
+	job, err := master.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range job.Vertices {
+		for _, s := range v.Subtasks {
+			on := s.Current.Resource
+			if on != "" && !slices.Contains(destination, on) && !slices.Contains(outside, on) {
+				outside = append(outside, on)
+			}
+		}
+	}
+	return outside, nil
 }
 
 func inspect(ctx context.Context, master JobMaster) (move.Job, error) {

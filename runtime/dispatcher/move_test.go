@@ -58,7 +58,7 @@ func TestOutcomeOfARescaleIsTrueUnderTheNextLeader(t *testing.T) {
 					pointers := &pb.CheckpointPointers{Next: 40, Completed: []*pb.CheckpointPointer{{Checkpoint: 4}}}
 					_ = x.runners[g.ID].record.StorePointers(ctx, pointers, nil) // the answer may be lost
 				} else {
-					close(trial.settles)
+					close(trial.established)
 				}
 				time.Sleep(time.Minute)
 				if o := x.operation(g, "t"); o.GetFailure() != nil {

@@ -42,7 +42,7 @@ type jobRefill struct {
 // newRefill derives the filling job from the next graph.
 func newRefill(r *jobManagerRunner, next *graph.JobGraph, plan *refill.Plan) (*jobRefill, error) {
 	job := r.job
-	if _, ok := r.master.(jobmasterapi.Refillable); !ok {
+	if _, ok := r.master.(jobmasterapi.Movable); !ok {
 		return nil, core.E("refill job", core.Invalid, job.ID.String(), errors.ErrUnsupported)
 	}
 	if job.Config.Staged() {
@@ -58,7 +58,7 @@ func newRefill(r *jobManagerRunner, next *graph.JobGraph, plan *refill.Plan) (*j
 }
 
 // joinedFolder returns the directory of the merged checkpoint.
-func (f *jobRefill) joinedFolder(master jobmasterapi.Refillable) string {
+func (f *jobRefill) joinedFolder(master jobmasterapi.Movable) string {
 	return checkpoint.Below(master.CheckpointFolder(), "../"+f.filling.ID.String()+"/"+joinedName)
 }
 

@@ -146,7 +146,7 @@ func TestRescale(t *testing.T) {
 		if x.operation(g, "t").GetDone() {
 			t.Error("done before the tasks run")
 		}
-		close(x.successors[0].settles)
+		close(x.successors[0].established)
 		synctest.Wait()
 		if o := x.operation(g, "t"); !o.GetDone() || o.GetFailure() != nil || o.GetLocation() != chk {
 			t.Errorf("operation %v", o)
@@ -245,7 +245,7 @@ func TestRescaleFails(t *testing.T) {
 
 // The next leader recovers the new graph only if all its tasks have run, and the old graph otherwise.
 func TestRescaleWhenTheLeaderIsLost(t *testing.T) {
-	for settled, want := range map[bool]int{false: 2, true: 4} {
+	for passed, want := range map[bool]int{false: 2, true: 4} {
 		synctest.Test(t, func(t *testing.T) {
 			m := registry.NewMemory()
 			x := newMover(t, func(c *Config) { c.Registry, c.Epoch = m, m.Lead(&pb.RegistryLead{Member: "jm"}).GetEpoch() })
@@ -256,13 +256,13 @@ func TestRescaleWhenTheLeaderIsLost(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			synctest.Wait()
-			if settled {
-				close(x.successors[0].settles)
+			if passed {
+				close(x.successors[0].established)
 				synctest.Wait()
 			}
 			x.close()
 			if p := session(t, m, nil, nil).master(g.ID).job.Vertices[0].Parallelism; p != want {
-				t.Errorf("all tasks of the new graph ran: %v, and the next leader goes on with parallelism %d", settled, p)
+				t.Errorf("all tasks of the new graph ran: %v, and the next leader goes on with parallelism %d", passed, p)
 			}
 		})
 	}
@@ -290,7 +290,7 @@ func TestRescaleOfJobWaitingForSlots(t *testing.T) {
 		if why := fails("u"); why != "" || !m.suspended || len(m.triggers) != 0 {
 			t.Fatalf("suspended %v, %q", m.suspended, why)
 		}
-		close(x.successors[0].settles)
+		close(x.successors[0].established)
 		synctest.Wait()
 		if o := x.operation(g, "u"); !o.GetDone() || o.GetFailure() != nil || o.GetLocation() != chk {
 			t.Errorf("operation %v", o)
@@ -331,7 +331,7 @@ func TestRescalingJobIsShownAsRestarting(t *testing.T) {
 		x := newMover(t)
 		g := job("words")
 		m := x.start(g)
-		m.slow = time.Minute
+		m.slow, m.unaligned = time.Minute, true // Its tasks are canceled.
 		if err := x.rescale(scaled(g, 4), "t"); err != nil {
 			t.Fatal(err)
 		}

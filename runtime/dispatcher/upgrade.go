@@ -47,15 +47,19 @@ func (d *Dispatcher) RescaleJob(ctx context.Context, in *pb.RescaleJobRequest) (
 
 // rescaleTo plans the move to another graph of the job's program.
 func rescaleTo(r *jobManagerRunner, next *graph.JobGraph, recovers bool) (moveTarget, error) {
-	to := *next
-	keeps := rescale.OnlyBoundsDiffer(r.job, next)
-	to.Restore, to.Fallbacks = graph.Restore{}, nil
-	if recovers || keeps { // The job may have no checkpoint of its own yet.
-		to.Restore, to.Fallbacks = r.job.Restore, r.job.Fallbacks
+	to, route := *next, plainRoute(r.job)
+	to.Restore, to.Fallbacks = r.job.Restore, r.job.Fallbacks // The job may have no checkpoint of its own yet.
+	switch {
+	case rescale.OnlyBoundsDiffer(r.job, next):
+		route = move.Store
+	case recovers:
+		route = move.Recover
+	default:
+		to.Restore, to.Fallbacks = graph.Restore{}, nil
 	}
 	raw, err := encodeGraph(&to)
 	return moveTarget{
-		kind: move.Rescale, to: &to, recovers: recovers && !keeps, keeps: keeps,
+		kind: move.Rescale, route: route, to: &to,
 		store: func(stored *pb.RegisteredJob) { stored.JobGraph = raw },
 	}, err
 }
@@ -107,6 +111,7 @@ func (d *Dispatcher) UpgradeJob(ctx context.Context, in *pb.UpgradeJobRequest) (
 			number := 1 + max(1, stored.GetVersion().GetNumber(), stored.GetPrevious().GetNumber())
 			target, err := d.upgrade(r, job, number, in.GetTriggerId(), refill != nil)
 			if refill != nil && err == nil {
+				target.route = move.Refill
 				target.refill, err = newRefill(r, target.to, refill)
 			}
 			return target, err
@@ -160,7 +165,10 @@ func (d *Dispatcher) upgrade(
 	store := func(stored *pb.RegisteredJob) {
 		stored.JobGraph, stored.Version, stored.Previous = raw, version, previous
 	}
-	return moveTarget{kind: move.Upgrade, to: to, version: version, script: sqljob.Digest(&to.Program), store: store}, nil
+	return moveTarget{
+		kind: move.Upgrade, route: plainRoute(r.job), to: to, version: version, script: sqljob.Digest(&to.Program),
+		store: store,
+	}, nil
 }
 
 // version is the stored version of the job.

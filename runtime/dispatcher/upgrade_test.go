@@ -54,9 +54,9 @@ func TestUpgradeKeepsTwoPrograms(t *testing.T) {
 		g := job("words")
 		g.Program.Blob = core.BlobKey{1}
 		close(x.start(g).gone)
-		close(x.upgrade(g, 2).settles)
+		close(x.upgrade(g, 2).established)
 		want()
-		close(x.upgrade(g, 3).settles)
+		close(x.upgrade(g, 3).established)
 		want(1)
 		x.upgrade(g, 4).end(core.JobFailed, &scheduler.FailureInfo{Message: "boom"})
 		want(4)

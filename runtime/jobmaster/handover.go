@@ -55,7 +55,7 @@ func (h *handOver) inherit(from *handOver, token core.Token) {
 
 // leaves reports whether a switch moves the job off a TaskManager.
 func leaves(s *jobmasterapi.Switch, tm core.ResourceID) bool {
-	return s.Destination != nil && !slices.Contains(s.Destination, tm) || slices.Contains(s.Leaves, tm)
+	return slices.Contains(s.Leaves, tm)
 }
 
 // markLeft records the TaskManagers that a switch moves the job off.

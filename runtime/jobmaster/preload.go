@@ -17,9 +17,7 @@ import (
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
 
-var _ jobmasterapi.Preloader = (*JobMaster)(nil)
-
-// Preload implements jobmasterapi.Preloader.
+// Preload implements jobmasterapi.Movable.
 func (m *JobMaster) Preload(ctx context.Context, next jobmasterapi.Switch) (out move.Preloaded, err error) {
 	switch {
 	case m.cfg.NoPreload:

@@ -45,7 +45,7 @@ func (m *JobMaster) Reserve(ctx context.Context, next jobmasterapi.Switch) error
 		}
 		m.cancelReservation()
 		first, kept := scheduler.SlotsOf(m.cfg.Job), m.pool.Counts().Needed
-		if next.Destination != nil || next.Leaves != nil {
+		if next.Leaves != nil {
 			kept = m.vacate(&next)
 		}
 		for i := range scheduler.SlotsOf(next.Job) - kept {

@@ -178,10 +178,10 @@ type joined struct {
 	provisional bool
 }
 
-// CheckpointFolder implements jobmasterapi.Refillable.
+// CheckpointFolder implements jobmasterapi.Movable.
 func (m *JobMaster) CheckpointFolder() string { return m.checkpoints.folder }
 
-// RestorePoint implements jobmasterapi.Refillable.
+// RestorePoint implements jobmasterapi.Movable.
 func (m *JobMaster) RestorePoint(ctx context.Context) (move.Checkpoint, error) {
 	select {
 	case <-m.closed: // The caller has closed it, so its state may be read here.
@@ -266,11 +266,7 @@ func (m *JobMaster) canResume(job *graph.JobGraph) error {
 	return err
 }
 
-var (
-	_ jobmasterapi.Rescalable = (*JobMaster)(nil)
-	_ jobmasterapi.Refillable = (*JobMaster)(nil)
-	_ jobmasterapi.Movable    = (*JobMaster)(nil)
-)
+var _ jobmasterapi.Movable = (*JobMaster)(nil)
 
 // HandOver is Successor for the Dispatcher, which knows JobMasters only by their interface.
 func (m *JobMaster) HandOver(job *graph.JobGraph, trial bool) (jobmasterapi.JobMaster, error) {

@@ -32,8 +32,9 @@ type JobMaster interface {
 	Checkpoint(ctx context.Context, id int64) (*core.CheckpointStats, error)
 	// GoesBackTo tells whether the job would start from this folder after a failure, and which job it is.
 	GoesBackTo(ctx context.Context, folder string) (core.JobID, bool)
-	// Suspend ends the tasks and keeps the checkpoints, for a successor to go on from; Settled returns when all tasks run.
+	// Suspend ends the tasks and keeps the checkpoints, for a successor to go on from.
 	Suspend(ctx context.Context) error
+	// Settled returns when the graph is established; see move.Established.
 	Settled(ctx context.Context) error
 	// Recorded says that the end of the job is stored: what it does not keep may be deleted.
 	Recorded()
@@ -45,22 +46,13 @@ type JobMaster interface {
 	Close() error
 }
 
-// Rescalable is a JobMaster that can hand its job over to one with another graph.
-type Rescalable interface {
-	// HandOver prepares the successor, after Suspend and Close. A successor on trial keeps the checkpoints if its tasks
-	// never run.
-	HandOver(job *graph.JobGraph, trial bool) (JobMaster, error)
-}
-
 // Switch is a planned change to another graph of a job.
 type Switch struct {
 	ID  string // unique within the job
 	Job *graph.JobGraph
 	// Upgrade says that the program changes. Its trial then lasts until its first checkpoint, and ends at any failure.
 	Upgrade bool
-	// Destination, unless it is nil, lists the TaskManagers whose slots the job keeps. It leaves all others.
-	Destination []core.ResourceID
-	// Leaves lists TaskManagers that the job leaves in any case.
+	// Leaves lists the TaskManagers whose slots the job gives up.
 	Leaves []core.ResourceID
 	// Recovers says that the graph is stored before it starts, and has no trial.
 	Recovers bool
@@ -70,7 +62,8 @@ type Switch struct {
 	Provisional bool
 }
 
-// Movable is a JobMaster that can prepare a move while its job runs, and stop the job without repeating any record.
+// Movable is a JobMaster with all that the steps of a move ask of it. It is apart from JobMaster only because that is
+// exported, and so cannot get more methods.
 type Movable interface {
 	JobMaster
 	// MoveLimits are the settings that bound the steps of a move.
@@ -81,6 +74,9 @@ type Movable interface {
 	Reserve(ctx context.Context, next Switch) error
 	// Prepare starts the workers of the next graph beside the running ones, and returns when they are ready.
 	Prepare(ctx context.Context, next Switch) error
+	// Preload makes the workers that Prepare has started load the latest checkpoint. A further call loads what has
+	// changed since. The outcome has no effect on what the tasks restore.
+	Preload(ctx context.Context, next Switch) (move.Preloaded, error)
 	// Abandon frees the slots and stops the workers of a move that does not take place.
 	Abandon(id string)
 	// Halt is like Suspend, but the tasks stop exactly at a new checkpoint, which it returns, and commit it first.
@@ -89,23 +85,14 @@ type Movable interface {
 	// Interrupt makes Halt fail, unless the checkpoint is being stored just now. Tasks that have committed it restart.
 	// A JobMaster on trial fails that instead.
 	Interrupt(id string, cause error)
+	// HandOver creates the successor, after Close. One on trial keeps the checkpoints if it fails.
+	HandOver(job *graph.JobGraph, trial bool) (JobMaster, error)
 	// StandBack makes a job that waits for slots give up those that it has and ask for none, or ends that.
 	StandBack(does bool)
 	// Show replaces the graph of its snapshots by one with the same tasks.
 	Show(job *graph.JobGraph)
 	// Unaligned tells whether the job takes unaligned checkpoints. That of Halt is always aligned.
 	Unaligned() bool
-}
-
-// Preloader is a Movable whose next workers can load their state while the job runs.
-type Preloader interface {
-	// Preload makes the workers that Prepare has started load the latest checkpoint. A further call loads what has
-	// changed since. The outcome has no effect on what the tasks restore.
-	Preload(ctx context.Context, next Switch) (move.Preloaded, error)
-}
-
-// Refillable is a JobMaster whose job can be refilled without a new checkpoint.
-type Refillable interface {
 	// CheckpointFolder is the URL below which the job's checkpoints are.
 	CheckpointFolder() string
 	// RestorePoint returns the checkpoint that the tasks would restore, if there is one. It also answers after Close.

@@ -93,7 +93,7 @@ func TestLaws(t *testing.T) {
 			case n < 14:
 				result := Result{Job: drawJob(t), Checkpoint: Checkpoint{4, "chk-4"}}
 				result.Preloaded.Bytes = rapid.Int64Range(0, 1).Draw(t, "preloaded") * muchState
-				result.Stored = r.step == Recovering && r.reports == 0 && rapid.Bool().Draw(t, "stored")
+				result.Stored = r.step == TakingOver && r.reports == 0 && rapid.Bool().Draw(t, "stored")
 				r.done[r.step], r.stored = true, r.step == Storing || result.Stored
 				r.stillSeen = r.stillSeen || r.step == Inspecting && result.Job.standsStill()
 				r.follow(m.Succeeded(now, result))
@@ -111,7 +111,7 @@ func TestLaws(t *testing.T) {
 				r.follow(m.Tick(now))
 			}
 		}
-		for limit := now.Add(5 * time.Minute); !r.released && r.step != Storing && r.step != Recovering; {
+		for limit := now.Add(5 * time.Minute); !r.released && r.step != Storing && r.step != TakingOver; {
 			if now, _ = m.NextTick(); now.After(limit) {
 				t.Fatalf("%s has no deadline", r.step)
 			}

@@ -26,7 +26,6 @@ type preload struct {
 	ended time.Time       // the latest of those
 	pause time.Duration   // between that and the current one, mostly for a checkpoint
 	until time.Time       // see Hurry; zero: there is no limit
-	over  bool
 }
 
 // tooLate is the reason for ending the rounds at the time of Hurry.
@@ -61,16 +60,12 @@ func (p *preload) gains() bool {
 // Preloaded returns the outcome of the latest round of Preloading.
 func (m *Move) Preloaded() Preloaded { return m.preload.Preloaded }
 
-// preloads tells whether a round is due.
-func (m *Move) preloads() bool {
-	return m.plan.Preloads && !m.plan.Refills && !m.plan.Reruns && !m.preload.over
-}
-
 // beginRound enters Preloading, or goes on without if it is too late for that.
 func (m *Move) beginRound() {
 	p := &m.preload
 	if p.late(m.now) {
-		if p.over = true; len(p.took) == 0 {
+		m.done[Preloading] = true
+		if len(p.took) == 0 {
 			p.Skipped = tooLate
 		}
 		m.advance()
@@ -83,15 +78,14 @@ func (m *Move) beginRound() {
 	}
 }
 
-// preloaded ends a round, and may begin the next one with a checkpoint.
+// preloaded ends a round, and may make another one due, with a checkpoint before it.
 func (m *Move) preloaded(outcome Preloaded) {
 	p := &m.preload
 	took := m.now.Sub(p.began)
 	p.Preloaded, p.took, p.ended = outcome, append(p.took, took), m.now
-	p.over = outcome.Skipped != "" || outcome.Bytes < muchState || !p.gains()
+	m.done[Preloading] = outcome.Skipped != "" || outcome.Bytes < muchState || !p.gains()
 	// Tasks that are canceled would repeat all that they have processed during a long round.
-	if !p.over || !m.halts && took > shortPair {
-		m.from = Checkpoint{}
+	if !m.done[Preloading] || !m.halts && took > shortPair {
+		m.repeat(Checkpointing)
 	}
-	m.advance()
 }

@@ -33,12 +33,7 @@ func TestScripts(t *testing.T) {
 				s.trial, event = NewTrial(s.now, kind, limits), s.trialEvent
 			} else {
 				var effects []Effect
-				s.move, effects = Begin(s.now, Plan{
-					Kind: kind, Has: 2, Needs: a.number("needs", 2), Halts: !a.has("unaligned"),
-					DropsState: a.has("drops"), Reruns: a.has("staged"), Refills: a.has("refill"), Limits: limits,
-					Dormant: a.has("dormant"), Recovers: a.has("recovers"), Relocates: a.has("relocates"), Keeps: a.has("keeps"),
-					Preloads: a.has("preloads"),
-				})
+				s.move, effects = Begin(s.now, a.plan(kind, limits))
 				s.show("begin", s.describe(effects))
 			}
 			for line := range strings.Lines(d.Input) {
@@ -84,6 +79,22 @@ func (a arguments) checkpoint(key string) Checkpoint {
 		return Checkpoint{}
 	}
 	return Checkpoint{ID: int64(a.number(key, 0)), Location: "chk-" + a[key]}
+}
+
+func (a arguments) plan(kind Kind, limits Limits) Plan {
+	plan := Plan{
+		Kind: kind, Has: 2, Needs: a.number("needs", 2), Halts: !a.has("unaligned"), DropsState: a.has("drops"),
+		Dormant: a.has("dormant"), Preloads: a.has("preloads"), Limits: limits,
+	}
+	for word, route := range map[string]Route{"recovers": Recover, "refill": Refill, "staged": Rerun, "keeps": Store} {
+		if a.has(word) {
+			plan.Route = route
+		}
+	}
+	if a.has("relocates") {
+		plan.Leaves = []core.ResourceID{"old"}
+	}
+	return plan
 }
 
 // job is one with a single task.

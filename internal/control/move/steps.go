@@ -24,19 +24,51 @@ const (
 	Reconciling               // wait until the sinks of a refill have got their differences
 	Discarding                // close the JobMaster that has failed its Trial
 	Reverting                 // start a JobMaster with the old graph
-	Recovering                // replace the JobMaster by one that starts from the registry
+	TakingOver                // replace the JobMaster by one that starts from the registry
 	Over
 )
 
-func (s Step) String() string {
-	return [...]string{
-		"inspecting the job", "taking a checkpoint", "verifying the state", "reading the history", "reserving slots",
-		"starting workers", "preloading the state", "stopping at a checkpoint", "canceling the tasks",
-		"closing the JobMaster", "taking over the new state", "starting the new graph", "trying the new graph",
-		"storing the new graph", "writing the differences", "discarding the new graph", "resuming the old graph",
-		"recovering the job", "over",
-	}[s]
+// stage is what a step means for the job.
+type stage uint8
+
+const (
+	before  stage = iota + 1 // the old graph runs, and giving up costs nothing
+	pausing                  // its output pauses, but its tasks can still continue
+	between                  // the job is between two JobMasters
+	after                    // the new graph runs
+)
+
+// steps has the name that users see, the stage and the time limit of each step.
+var steps = [...]struct {
+	name  string
+	stage stage
+	limit func(Limits) time.Duration
+}{
+	Inspecting:    {"inspecting the job", before, Limits.plain},
+	Checkpointing: {"taking a checkpoint", before, Limits.plain},
+	Verifying:     {"verifying the state", before, Limits.plain},
+	Filling:       {"reading the history", before, func(Limits) time.Duration { return endless }},
+	Reserving:     {"reserving slots", before, func(l Limits) time.Duration { return l.Slots + slack }},
+	Preparing:     {"starting workers", before, func(l Limits) time.Duration { return l.Step + slack }},
+	Preloading:    {"preloading the state", before, Limits.plain},
+	Halting:       {"stopping at a checkpoint", pausing, Limits.plain},
+	Suspending:    {"canceling the tasks", between, Limits.patient},
+	Closing:       {"closing the JobMaster", between, Limits.patient},
+	Joining:       {"taking over the new state", between, Limits.plain},
+	Starting:      {"starting the new graph", between, Limits.patient},
+	OnTrial:       {"trying the new graph", after, Limits.trial},
+	Storing:       {"storing the new graph", after, Limits.patient},
+	Reconciling:   {"writing the differences", after, Limits.plain},
+	Discarding:    {"discarding the new graph", between, Limits.patient},
+	Reverting:     {"resuming the old graph", between, Limits.patient},
+	TakingOver:    {"recovering the job", between, Limits.patient},
+	Over:          {name: "over"},
 }
+
+func (s Step) String() string { return steps[s].name }
+
+// LeavesJobRunning tells whether the step comes before the old tasks are asked to stop.
+func (s Step) LeavesJobRunning() bool { return steps[s].stage == before }
 
 // setting names the key that limits a step.
 func (s Step) setting() string {
@@ -55,7 +87,7 @@ type Limits struct {
 const (
 	// slack lets work that has the same limit report its own, more exact cause first.
 	slack = time.Second
-	// lastResort is added where the only remedy is Recovering. It outlasts the default heartbeat timeout.
+	// lastResort is added where the only remedy is TakingOver. It outlasts the default heartbeat timeout.
 	lastResort = time.Minute
 	// endless is the limit of a step whose time depends on the size of the input.
 	endless = 365 * 24 * time.Hour
@@ -64,22 +96,11 @@ const (
 )
 
 // of returns how long a step may take.
-func (l Limits) of(s Step) time.Duration {
-	switch s {
-	case Inspecting, Checkpointing, Verifying, Preloading, Halting, Joining, Reconciling:
-		return l.Step
-	case Filling:
-		return endless
-	case Reserving:
-		return l.Slots + slack
-	case Preparing:
-		return l.Step + slack
-	case OnTrial:
-		return l.Slots + l.Step + l.firstCheckpoint() + lastResort
-	default:
-		return l.Step + lastResort
-	}
-}
+func (l Limits) of(s Step) time.Duration { return steps[s].limit(l) }
+
+func (l Limits) plain() time.Duration   { return l.Step }
+func (l Limits) patient() time.Duration { return l.Step + lastResort }
+func (l Limits) trial() time.Duration   { return l.Slots + l.firstCheckpoint() + l.patient() }
 
 // firstCheckpoint is how long an upgraded job may run without a completed checkpoint.
 func (l Limits) firstCheckpoint() time.Duration { return max(l.Step, 2*trialCheckpoint) }
