@@ -30,7 +30,7 @@ func (m *JobMaster) Trigger(ctx context.Context, in *pb.TriggerCheckpointRequest
 		return core.E(op, core.Invalid, m.cfg.Job.ID.String(), err)
 	}
 	refused := func(err error) error {
-		if err != nil && m.suspend { // the client should retry at the successor
+		if err != nil && m.seat.Suspended() { // the client should retry at the successor
 			return core.E(op, core.Unavailable, m.cfg.Job.ID.String(), errRescaled)
 		}
 		return err

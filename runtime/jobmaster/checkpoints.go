@@ -27,6 +27,7 @@ const keyCheckpoint = "checkpoint"
 // checkpoints executes the effects of the checkpoint coordinator. It calls tasks through their outboxes and does
 // storage I/O asynchronously. The main goroutine owns its state.
 type checkpoints struct {
+	*checkpointLegacy
 	flow    *flowcontrol.Controller // lets barriers pass full buffers; created on first use
 	chooser epoch.Chooser
 	flush   flushing
@@ -37,11 +38,8 @@ type checkpoints struct {
 	storage          *storage.Registry
 	settings         checkpoint.Settings
 	folder           string // URL of the job's checkpoint folder; "" if none is configured
-	core             *checkpoint.Coordinator
 	vertices         map[core.VertexID]int
-	restored         string      // URL of the snapshot that the job was started from
 	refilled         string      // URL of the snapshot whose files the checkpoint of a refill refers to
-	fallbacks        []string    // URLs of older snapshots that the job can roll back to
 	first            int64       // lowest checkpoint ID that belongs to this job
 	self             owner       // identity for the owner file; zero until start tries to claim the folder
 	owned            atomic.Bool // the owner file in the folder names this job
@@ -54,16 +52,15 @@ type checkpoints struct {
 	effects []checkpoint.Effect // queue of effects to execute
 	running bool
 
-	writes        map[string]*metadataWrite // metadata writes in progress, by folder
-	starting      bool                      // start is still preparing the folder
-	plan          jobstart.Plan             // how the job starts
-	waitReason    string                    // latest storage error that delays the start
-	stopping      atomic.Bool               // the job is ending, so retries should stop
-	jobEnded      bool                      // the job has ended
-	deletes       []deletion                // queued deletions
-	failedDeletes []deletion                // retried after the next successful deletion
-	deleting      []*deletion               // deletions in progress
-	cleaned       func()                    // set when the job ends; called once no deletion is left
+	writes     map[string]*metadataWrite // metadata writes in progress, by folder
+	starting   bool                      // start is still preparing the folder
+	plan       jobstart.Plan             // how the job starts
+	waitReason string                    // latest storage error that delays the start
+	stopping   atomic.Bool               // the job is ending, so retries should stop
+	jobEnded   bool                      // the job has ended
+	deletes    []deletion                // queued deletions
+	deleting   []*deletion               // deletions in progress
+	cleaned    func()                    // set when the job ends; called once no deletion is left
 }
 
 func newCheckpoints(m *JobMaster) (*checkpoints, error) {
@@ -71,19 +68,19 @@ func newCheckpoints(m *JobMaster) (*checkpoints, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.m, c.refilled = m, m.cfg.joined.halted.Location
+	c.m, c.checkpointLegacy, c.refilled = m, m.stock, m.seat.Replaced.Location
 	job := m.cfg.Job
 	for i := range job.Vertices {
 		c.vertices[job.Vertices[i].ID] = i
 	}
 	if r := m.cfg.Recover; r != nil {
-		c.journal.extras, c.journal.stored = extrasOf(r.Pointers), r.Pointers
+		c.journal.stored = r.Pointers
 		c.journal.restarts = r.Job.GetRestarts()
 	}
-	if c.core = m.cfg.resume; c.core != nil {
+	if c.core != nil { // It is inherited.
 		c.core.Move(job, c.subtasks, m.snapshotSources)
 		c.core.Reconfigure(c.settings, cmp.Or(job.Config.StateBackend, m.cfg.StateBackend))
-		if m.cfg.upgrade { // the trial of an upgrade must process some records before its first checkpoint
+		if m.seat.Terms.Upgrade { // the trial of an upgrade must process some records before its first checkpoint
 			c.core.Postpone()
 		}
 		return c, nil
@@ -101,6 +98,7 @@ func settingsOf(cfg *config) (*checkpoints, error) {
 	c := &checkpoints{
 		storage: cfg.Storage, settings: checkpoint.Merge(job.Config.Checkpointing, cfg.Checkpointing),
 		vertices: map[core.VertexID]int{}, writes: map[string]*metadataWrite{}, first: 1,
+		checkpointLegacy: new(checkpointLegacy),
 	}
 	if job.Config.Staged() { // the cluster's interval is for streaming jobs
 		c.settings.Interval = 0
@@ -155,9 +153,10 @@ func (c *checkpoints) context() *pb.CheckpointContext {
 		out.Restore, out.RestoredCheckpoint, out.Unsettled = l.Folder, l.ID, c.core.Unsettled()
 		out.AllowNonRestored = c.dropsState()
 	}
-	if j := c.m.cfg.joined; j.folder != "" && c.latest() == j.halted.ID {
-		out.Restore, out.RestoredCheckpoint, out.AllowNonRestored = j.folder, j.halted.ID, true
-		if !j.provisional { // The differences will correct whatever the sinks commit.
+	seat := &c.m.seat
+	if seat.Terms.Joined != "" && c.latest() == seat.Replaced.ID {
+		out.Restore, out.RestoredCheckpoint, out.AllowNonRestored = seat.Terms.Joined, seat.Replaced.ID, true
+		if !seat.Terms.Provisional { // The differences will correct whatever the sinks commit.
 			out.Unsettled = 0
 		}
 	}
@@ -177,7 +176,7 @@ func (c *checkpoints) latest() int64 {
 	if l := c.core.Latest(); l != nil {
 		return l.ID
 	}
-	return c.m.cfg.joined.halted.ID
+	return c.m.seat.Replaced.ID
 }
 
 // syncJobState passes the current status of the job and its tasks to the coordinator.
@@ -185,7 +184,7 @@ func (c *checkpoints) syncJobState() {
 	x, now := c.m.exec, time.Now()
 	switch s := x.Status(); {
 	case s.Terminal():
-	case s == core.JobCancelling && c.m.suspend:
+	case s == core.JobCancelling && c.m.seat.Suspended():
 		c.run(c.core.Halt(now, errRescaled))
 	case s == core.JobCancelling:
 		c.run(c.core.Halt(now, errors.New("the job is being canceled")))
@@ -193,7 +192,7 @@ func (c *checkpoints) syncJobState() {
 		c.run(c.core.Halt(now, fmt.Errorf("the job has failed: %w", x.Failure())))
 	default:
 		steady := x.Steady()
-		if !c.m.ran && (steady || x.StageRuns()) {
+		if !c.m.seat.Ran() && (steady || x.StageRuns()) {
 			c.m.onAllRunning()
 		}
 		c.run(c.core.Follow(now, steady, x.Failure()))
@@ -234,7 +233,7 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 	case checkpoint.NotifyCompleted:
 		c.completed(e)
 		if m.cfg.Journal == nil {
-			m.passTrial()
+			m.applySeat(m.seat.Committing())
 		}
 		if e.Checkpoint > c.recoveredID { // a takeover announces the recovered checkpoint again; that one is not new
 			c.sweepOrphans()
@@ -249,9 +248,7 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 		c.notifyTasks(e.Tasks, func(in *pb.CheckpointTasksRequest) { in.Event = event }, func([]checkpoint.Task, error) {})
 		if e.Fault {
 			c.look(false)
-		}
-		if e.Fault && m.cfg.upgrade && m.onTrial() {
-			m.failTrial(fmt.Errorf("its first checkpoint failed: %s", e.Cause))
+			m.applySeat(m.seat.CheckpointFailed(e.Cause))
 		}
 	case checkpoint.Discard:
 		c.discard(e.Folder)
@@ -276,8 +273,7 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 	case checkpoint.FailJob:
 		m.apply(m.exec.Fail(time.Now(), m.failure(e.Cause)))
 	case checkpoint.CancelJob:
-		m.suspend = false // a user's cancellation takes precedence over a suspension
-		m.apply(m.exec.Cancel(time.Now()))
+		m.applySeat(m.seat.CancelAtSavepoint())
 	default:
 		panic(fmt.Sprintf("jobmaster: unknown effect %T", e))
 	}

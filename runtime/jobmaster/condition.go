@@ -12,7 +12,8 @@ import (
 func (m *JobMaster) reportCondition() {
 	var c scheduler.Condition
 	if s := m.exec.Status(); s == core.JobRunning || s == core.JobRestarting {
-		c = scheduler.Condition{Live: true, Steady: m.exec.Steady(), Idle: m.exec.Idle(), Ran: m.ran || m.cfg.ran()}
+		ran := m.seat.Ran() || m.seat.RanBefore
+		c = scheduler.Condition{Live: true, Steady: m.exec.Steady(), Idle: m.exec.Idle(), Ran: ran}
 		if n := m.pool.Counts(); n.Pending > 0 && !m.awaitsOnlyReserved() {
 			c.Enough = n.Needed
 			if least := m.exec.LeastSlots(); least > 0 {

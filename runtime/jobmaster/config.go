@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/internal/control/jobmasterapi"
-	"github.com/flink-go/flink-go/runtime/checkpoint"
-	"github.com/flink-go/flink-go/scheduler"
 )
 
 // Config configures a JobMaster. Job, Service, ResourceManager and Log must be set. A zero duration or count is
@@ -19,22 +17,11 @@ type Journal = jobmasterapi.Journal
 // Recovery is the stored state from which a JobMaster takes a job over.
 type Recovery = jobmasterapi.Recovery
 
-// config adds what a JobMaster inherits from its predecessor in a rescale.
+// config is the Config of one JobMaster.
 type config struct {
 	Config
-	resume *checkpoint.Coordinator // the predecessor's coordinator; nil if there is no predecessor
-	trial  bool                    // see Successor
-	owner  string                  // see identity
-	joined joined                  // zero unless the trial is that of a refill
-	// upgrade is set if the trial runs a different program. prepared is the ID of the workers started for the trial.
-	upgrade   bool
-	prepared  string
-	placement scheduler.Placement // what the predecessor has decided
-	unproven  bool                // the job has never run, although it had a predecessor
+	owner string // the identity of a successor, which has no Graph to derive it from
 }
-
-// ran reports whether the job has run under an earlier JobMaster.
-func (c *config) ran() bool { return !c.unproven && (c.Recover != nil || c.resume != nil) }
 
 // identity returns a value, fixed at submission, that distinguishes this job from others with the same job ID. It is ""
 // for a job that cannot outlive its JobMaster.

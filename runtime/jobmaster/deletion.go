@@ -62,7 +62,7 @@ func (c *checkpoints) ended(status core.JobStatus, then func()) {
 	then, c.jobEnded = sync.OnceFunc(then), true
 	c.stopping.Store(true)
 	var effects []checkpoint.Effect
-	suspended := c.m.suspended(status)
+	suspended := c.m.seat.HandsOver(status)
 	if suspended {
 		effects = c.core.Halt(time.Now(), errors.New("another JobMaster continues the job"))
 	} else {
@@ -95,7 +95,7 @@ func (c *checkpoints) cleanUpEnded(effects []checkpoint.Effect, then func()) {
 	c.cleaned = func() { stop(); then() }
 	c.requeueFailedDeletes()
 	c.run(effects)
-	if !c.m.suspended(c.m.exec.Status()) {
+	if !c.m.seat.HandsOver(c.m.exec.Status()) {
 		c.sweepOrphans()
 	}
 	c.disown()

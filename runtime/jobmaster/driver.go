@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/move"
 	"github.com/flink-go/flink-go/scheduler"
 	"github.com/flink-go/flink-go/slots"
 )
@@ -22,8 +23,8 @@ func (m *JobMaster) explainStart(c slots.PoolCluster) {
 	c.Refusal = "it cannot start a slot: " + problem
 	m.pool.SetCluster(c)
 	m.rm.refused = true
-	isNew := m.cfg.Recover == nil && m.cfg.resume == nil
-	if fatal && (isNew && !m.settled || m.onTrial() || m.awaitsOnlyReserved()) {
+	isNew := m.seat.Origin == move.Submitted && m.seat.Phase() == move.Launching
+	if fatal && (isNew || m.seat.OnTrial() || m.awaitsOnlyReserved()) {
 		m.applyPool(m.pool.GiveUp(errors.New(problem)))
 	}
 }

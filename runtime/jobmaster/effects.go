@@ -95,10 +95,8 @@ func (m *JobMaster) statusChanged(e scheduler.StatusChanged) {
 	if e.From == core.JobCreated {
 		close(m.begun)
 	}
-	if e.To == core.JobRestarting && m.onTrial() {
-		if err := m.trial.Restarted(m.exec.Failure()); err != nil {
-			m.failTrial(err)
-		}
+	if e.To == core.JobRestarting {
+		m.applySeat(m.seat.Restarting(m.exec.Failure()))
 	}
 	if e.To.Terminal() {
 		m.finishWhenStored()
@@ -284,7 +282,8 @@ func (m *JobMaster) cancelTasks(c scheduler.CancelTasks) {
 		return
 	}
 	in := &pb.CancelTasksRequest{
-		JobId: m.cfg.Job.ID.Bytes(), JobMasterToken: m.token.Bytes(), GraceMillis: m.cancelGrace().Milliseconds(),
+		JobId: m.cfg.Job.ID.Bytes(), JobMasterToken: m.token.Bytes(),
+		GraceMillis: m.seat.CancelGrace(m.exec.Status()).Milliseconds(),
 	}
 	for _, a := range c.Attempts {
 		in.Attempts = append(in.Attempts, attemptToProto(a))
@@ -398,7 +397,7 @@ func (m *JobMaster) finish() {
 	status := m.exec.Status()
 	m.ending = 2
 	if status == core.JobFinished {
-		m.suspend = m.checkpoints.core.HandOver(time.Now())
+		m.seat.Finished(m.checkpoints.core.HandOver(time.Now()))
 	}
 	m.checkpoints.ended(status, m.shutdownStepDone)
 	m.final = m.exec.Archive(time.Now(), "")
@@ -414,7 +413,7 @@ func (m *JobMaster) finish() {
 		m.monitor.Forget(tm.id)
 		tm.queue = nil // the queued calls are for tasks that have ended
 	}
-	if m.suspended(status) { // the slots stay with the job
+	if m.seat.HandsOver(status) { // the slots stay with the job
 		m.handOver.keep(tms)
 		tms = nil
 	}

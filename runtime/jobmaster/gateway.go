@@ -96,7 +96,7 @@ func (g *gateway) OfferSlots(ctx context.Context, in *pb.OfferSlotsRequest) (*pb
 		if err != nil {
 			return nil, err
 		}
-		accepted, effects := m.pool.Offer(time.Now(), tm.id, m.placement.wanted(m.handOver.wanted(tm.id, offers)))
+		accepted, effects := m.pool.Offer(time.Now(), tm.id, m.handOver.wanted(tm.id, offers))
 		m.applyPool(effects)
 		out := &pb.OfferSlotsResponse{}
 		for _, alloc := range accepted {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/jobmasterapi"
+	"github.com/flink-go/flink-go/internal/control/move"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
@@ -21,13 +22,12 @@ import (
 // handOver passes the slots of a job from one JobMaster to its successor. The slots stay allocated to the job, so the
 // ResourceManager cannot give them to another job.
 type handOver struct {
-	next      jobmasterapi.Switch // the most recently prepared switch
-	abandoned string              // its ID, if it does not take place
-
 	holders      map[core.ResourceID]rpc.Address // TaskManagers that keep slots of a JobMaster that has ended
 	predecessors [][]byte                        // tokens of those JobMasters
 	// left holds the TaskManagers that the job moves off and, once they have made an offer, the job's old slots there.
 	left map[core.ResourceID][]slots.PoolSlot
+	// surplus are the slots that this graph does without. They might fill the requests for those that are offered later.
+	surplus []slots.PoolSlot
 }
 
 const (
@@ -47,29 +47,21 @@ func (h *handOver) keep(tms []*taskManager) {
 	}
 }
 
-func (h *handOver) inherit(from *handOver, token core.Token) {
-	h.holders = maps.Clone(from.holders)
-	h.predecessors = append([][]byte{token.Bytes()}, from.predecessors...)
-	h.predecessors = h.predecessors[:min(len(h.predecessors), maxPredecessors)]
-}
-
-// leaves reports whether a switch moves the job off a TaskManager.
-func leaves(s *jobmasterapi.Switch, tm core.ResourceID) bool {
-	return slices.Contains(s.Leaves, tm)
-}
-
-// markLeft records the TaskManagers that a switch moves the job off.
-func (h *handOver) markLeft(s *jobmasterapi.Switch) {
-	h.left = map[core.ResourceID][]slots.PoolSlot{}
+// passOn returns the handOver of the successor of the JobMaster with this token.
+func (h *handOver) passOn(token core.Token, leaves []core.ResourceID) handOver {
+	next := handOver{holders: maps.Clone(h.holders), left: map[core.ResourceID][]slots.PoolSlot{}}
+	next.predecessors = append([][]byte{token.Bytes()}, h.predecessors...)
+	next.predecessors = next.predecessors[:min(len(next.predecessors), maxPredecessors)]
 	for tm := range h.holders {
-		if leaves(s, tm) {
-			h.left[tm] = nil
+		if slices.Contains(leaves, tm) {
+			next.left[tm] = nil
 		}
 	}
+	return next
 }
 
-// wanted filters out the old slots on TaskManagers that the job moves off, so that they are freed. A slot that the
-// ResourceManager allocates there later is accepted, because it means that no other was available.
+// wanted filters out the surplus slots and the old ones on TaskManagers that the job moves off, so that they are freed.
+// A slot that the ResourceManager allocates there later is accepted, because it means that no other was available.
 func (h *handOver) wanted(tm core.ResourceID, offers []slots.PoolSlot) []slots.PoolSlot {
 	had, left := h.left[tm]
 	if left && had == nil {
@@ -77,7 +69,8 @@ func (h *handOver) wanted(tm core.ResourceID, offers []slots.PoolSlot) []slots.P
 		return nil
 	}
 	return slices.DeleteFunc(offers, func(offer slots.PoolSlot) bool {
-		return slices.ContainsFunc(had, func(s slots.PoolSlot) bool { return s.Alloc == offer.Alloc })
+		same := func(s slots.PoolSlot) bool { return s.Alloc == offer.Alloc }
+		return slices.ContainsFunc(had, same) || slices.ContainsFunc(h.surplus, same)
 	})
 }
 
@@ -86,7 +79,7 @@ func (h *handOver) wanted(tm core.ResourceID, offers []slots.PoolSlot) []slots.P
 func (m *JobMaster) takeSlots() {
 	h, own := &m.handOver, m.Address()
 	in := &pb.HandOverSlotsRequest{
-		JobId: m.cfg.Job.ID.Bytes(), Predecessors: h.predecessors, Prepared: m.cfg.prepared,
+		JobId: m.cfg.Job.ID.Bytes(), Predecessors: h.predecessors, Prepared: m.seat.Terms.ID,
 		JobMasterAddress: own.Server, JobMasterEndpoint: own.Endpoint, JobMasterToken: own.Token.Bytes(),
 	}
 	for _, id := range slices.Sorted(maps.Keys(h.holders)) {
@@ -112,7 +105,7 @@ func (m *JobMaster) takeSlots() {
 
 // awaitRequests delays a slot offer until a successor has requested its slots. An earlier offer would be rejected.
 func (m *JobMaster) awaitRequests(ctx context.Context) error {
-	if m.cfg.resume == nil {
+	if m.seat.Origin != move.HandedOver {
 		return nil
 	}
 	select {
@@ -138,10 +131,14 @@ func (m *JobMaster) Prepare(ctx context.Context, next jobmasterapi.Switch) error
 		BlobAddress: m.cfg.BlobAddress,
 	}
 	tms, err := rpc.Call(ctx, m.ep, func() (tms []*taskManager, _ error) {
-		m.handOver.next, in.DataSecret = next, m.secret
+		m.seat.Prepare(move.Terms{
+			ID: next.ID, Upgrade: next.Upgrade, Recovers: next.Recovers, Leaves: next.Leaves,
+			Joined: next.Joined, Provisional: next.Provisional,
+		})
+		in.DataSecret = m.secret
 		m.place(&next)
 		for _, id := range slices.Sorted(maps.Keys(m.tms)) {
-			if !leaves(&next, id) {
+			if !slices.Contains(next.Leaves, id) {
 				tms = append(tms, m.tms[id])
 			}
 		}
@@ -200,18 +197,18 @@ func (m *JobMaster) Abandon(id string) {
 		if r := m.reservation; r != nil && r.move == id {
 			defer m.cancelReservation() // last, as it may disconnect the job from a TaskManager
 		}
-		if m.handOver.next.ID != id {
-			return
-		}
-		m.handOver.abandoned = id
-		m.checkpoints.core.Preloading(false)
-		in := &pb.PrepareWorkerRequest{JobId: m.cfg.Job.ID.Bytes(), JobMasterToken: m.token.Bytes(), Id: id}
-		for _, on := range slices.Sorted(maps.Keys(m.tms)) {
-			tm := m.tms[on]
-			m.post(tm, func(ctx context.Context) error {
-				_, err := tm.gateway.PrepareWorker(ctx, in)
-				return err
-			}, nil)
-		}
+		m.applySeat(m.seat.Abandon(id))
 	})
+}
+
+func (m *JobMaster) stopPrepared(id string) {
+	m.checkpoints.core.Preloading(false)
+	in := &pb.PrepareWorkerRequest{JobId: m.cfg.Job.ID.Bytes(), JobMasterToken: m.token.Bytes(), Id: id}
+	for _, on := range slices.Sorted(maps.Keys(m.tms)) {
+		tm := m.tms[on]
+		m.post(tm, func(ctx context.Context) error {
+			_, err := tm.gateway.PrepareWorker(ctx, in)
+			return err
+		}, nil)
+	}
 }

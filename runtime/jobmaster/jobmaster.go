@@ -3,7 +3,6 @@ package jobmaster
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -40,20 +39,20 @@ type JobMaster struct {
 	endpoint string
 	token    core.Token
 
-	ended     chan struct{} // closed once final is set
-	done      chan struct{} // closed once the slots are released and the cleanup is over
-	closed    chan struct{} // closed by Close
-	settledCh chan struct{} // closed when all tasks run for the first time; in an upgrade, at the first checkpoint
-	begun     chan struct{} // closed when the job has requested its slots, or never will
-	broken    chan struct{} // closed after a panic or by retire; fault holds the cause
-	fault     error
-	once      sync.Once // guards Close
-	allDone   func()    // closes done, once
-	final     *scheduler.ArchivedJob
+	ended       chan struct{} // closed once final is set
+	done        chan struct{} // closed once the slots are released and the cleanup is over
+	closed      chan struct{} // closed by Close
+	established chan struct{} // see move.Establish
+	begun       chan struct{} // closed when the job has requested its slots, or never will
+	broken      chan struct{} // closed after a panic or by retire; fault holds the cause
+	fault       error
+	once        sync.Once // guards Close
+	allDone     func()    // closes done, once
+	final       *scheduler.ArchivedJob
 
 	// The rest belongs to the main goroutine.
+	legacy
 	graphJSON   []byte
-	secret      []byte // authenticates the job's workers to each other; never logged
 	exec        *scheduler.ExecutionGraph
 	pool        *slots.Pool
 	sources     map[core.OperatorID]*source
@@ -64,10 +63,8 @@ type JobMaster struct {
 	tms         map[core.ResourceID]*taskManager
 	monitor     *rpc.Monitor[core.ResourceID]
 	rm          *resourceManager
-	handOver    handOver
 	placement   placement
 	reservation *reservation             // nil if no slots are reserved
-	trial       *move.Trial              // nil unless the graph began on trial
 	awaited     map[string]chan struct{} // by trigger ID, closed when that request is done
 
 	savepoints stagedSavepoints
@@ -78,9 +75,6 @@ type JobMaster struct {
 	effects   []scheduler.Effect // queue of effects to execute
 	running   bool               // apply is executing the queue
 	restart   time.Time          // when the next restart is due; zero if none is
-	suspend   bool               // the tasks are being stopped for a successor
-	ran       bool               // all tasks have run at the same time
-	settled   bool               // settledCh is closed
 	dissolved bool               // the cluster shuts down, and no leader will resume the job
 	ending    int                // steps left after the end of the job; see shutdownStepDone
 	timerAt   time.Time          // when the timer is due; zero: none
@@ -95,9 +89,11 @@ type source struct {
 
 // New checks the job and creates a JobMaster for it. An error of kind Invalid means that the job can never run. The
 // caller must close the JobMaster.
-func New(cfg Config) (*JobMaster, error) { return newJobMaster(config{Config: cfg}) }
+func New(cfg Config) (*JobMaster, error) {
+	return newJobMaster(config{Config: cfg}, firstLegacy(cfg.Recover))
+}
 
-func newJobMaster(cfg config) (*JobMaster, error) {
+func newJobMaster(cfg config, l legacy) (*JobMaster, error) {
 	cfg = cfg.withDefaults()
 	job := cfg.Job
 	run := cfg.Graph
@@ -108,37 +104,40 @@ func newJobMaster(cfg config) (*JobMaster, error) {
 		Job: job, Graph: run, Restart: cfg.Restart, Failover: cfg.Failover, History: cfg.ExceptionHistory,
 		FailOnUserError: cfg.RestartIsDefault && job.Config.Restart.Type == "" &&
 			(job.Config.Staged() || checkpoint.Merge(job.Config.Checkpointing, cfg.Checkpointing).Interval <= 0),
-		RestoreAtOnce: cfg.RestoreAtOnce, Restores: job.Restore.Path != "" || cfg.resume != nil || cfg.Recover != nil,
-		Ran: !cfg.trial && cfg.ran(), Transactions: transactionNames,
-		Inherits: cfg.Recover != nil || cfg.resume != nil, Placement: cfg.placement, Balance: cfg.Balance,
+		RestoreAtOnce: cfg.RestoreAtOnce, Restores: job.Restore.Path != "" || l.seat.Origin != move.Submitted,
+		Ran: !l.seat.Tried && l.seat.RanBefore, Transactions: transactionNames,
+		Inherits: l.seat.Origin != move.Submitted, Placement: l.planned, Balance: cfg.Balance,
 	}, time.Now())
 	if err != nil {
 		return nil, fmt.Errorf("new job master: %w", err)
+	}
+	if l.past != nil {
+		exec.Continues(l.past)
 	}
 	graphJSON, err := json.Marshal(job)
 	if err != nil {
 		return nil, core.E("write job graph", core.Invalid, job.ID.String(), err)
 	}
 	m := &JobMaster{
-		cfg:       cfg,
-		log:       cfg.Log.With(keyJob, job.ID.String()),
-		endpoint:  "jobmaster_" + job.ID.String(),
-		token:     core.NewToken(),
-		ended:     make(chan struct{}),
-		done:      make(chan struct{}),
-		closed:    make(chan struct{}),
-		settledCh: make(chan struct{}),
-		begun:     make(chan struct{}),
-		broken:    make(chan struct{}),
-		graphJSON: graphJSON,
-		secret:    []byte(rand.Text()),
-		exec:      exec,
-		pool:      slots.NewPool(cfg.SlotRequestTimeout, cfg.SlotIdleTimeout),
-		sources:   sourcesOf(job),
-		alignment: newAlignment(),
-		tms:       map[core.ResourceID]*taskManager{},
-		stopTick:  func() {},
-		awaited:   map[string]chan struct{}{},
+		cfg:         cfg,
+		log:         cfg.Log.With(keyJob, job.ID.String()),
+		endpoint:    "jobmaster_" + job.ID.String(),
+		token:       core.NewToken(),
+		ended:       make(chan struct{}),
+		done:        make(chan struct{}),
+		closed:      make(chan struct{}),
+		established: make(chan struct{}),
+		begun:       make(chan struct{}),
+		broken:      make(chan struct{}),
+		graphJSON:   graphJSON,
+		legacy:      l,
+		exec:        exec,
+		pool:        slots.NewPool(cfg.SlotRequestTimeout, cfg.SlotIdleTimeout),
+		sources:     sourcesOf(job),
+		alignment:   newAlignment(),
+		tms:         map[core.ResourceID]*taskManager{},
+		stopTick:    func() {},
+		awaited:     map[string]chan struct{}{},
 	}
 	m.pool.SetEnough(exec.LeastSlots())
 	m.pool.SetAdaptive(cfg.Adaptive)
@@ -177,13 +176,13 @@ func sourcesOf(job *graph.JobGraph) map[core.OperatorID]*source {
 func (m *JobMaster) Start() error {
 	// The takeover and the trial are queued before Serve, so that they begin before any TaskManager registers.
 	begin := func() { m.apply(m.exec.Start(time.Now())) }
-	if m.cfg.Recover != nil && m.cfg.resume == nil {
+	if m.seat.Origin == move.TakenOver {
 		m.ep.Run(m.beginTakeOver)
 		begin = m.checkpointsKnown
 	} else if m.cfg.Job.Dormant {
 		begin = func() {}
 	}
-	m.ep.Run(m.beginTrial)
+	m.ep.Run(m.startSeat)
 	if err := m.cfg.Service.Serve(m.endpoint, m.token, &gateway{m}); err != nil {
 		return fmt.Errorf("start job master: %w", err)
 	}

@@ -176,7 +176,8 @@ func (c *checkpoints) releaseOwn(ctx context.Context) error {
 // jobContinues reports whether another JobMaster will resume the job in the same folder. That is so in a cluster that
 // keeps running, if the job has not ended, its end is not stored yet, or it was only suspended.
 func (c *checkpoints) jobContinues() bool {
-	return c.m.cfg.Journal != nil && !c.m.dissolved && (!c.jobEnded || c.journal.onRecorded != nil || c.m.suspended(c.m.exec.Status()))
+	return c.m.cfg.Journal != nil && !c.m.dissolved &&
+		(!c.jobEnded || c.journal.onRecorded != nil || c.m.seat.HandsOver(c.m.exec.Status()))
 }
 
 // release deletes the owner file, and then the folder if it is empty. It may be called from any goroutine.

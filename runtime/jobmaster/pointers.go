@@ -22,11 +22,10 @@ import (
 
 // journal tracks the writes to the Journal and the actions that wait for them. It belongs to the main goroutine.
 type journal struct {
-	extras        pointerExtras // stored with every write of pointers
-	undecided     []func()      // actions that wait until the latest checkpoint is known
-	finishPending bool          // the job has ended, and finish waits for a write in progress
-	onRecorded    func()        // deletes an ended job's checkpoints; nil before the end and after Recorded
-	waitReason    string        // last logged reason why a write is delayed
+	undecided     []func() // actions that wait until the latest checkpoint is known
+	finishPending bool     // the job has ended, and finish waits for a write in progress
+	onRecorded    func()   // deletes an ended job's checkpoints; nil before the end and after Recorded
+	waitReason    string   // last logged reason why a write is delayed
 	restarts      int64
 	stored        *pb.CheckpointPointers // most recently written pointers; nil if none
 }
@@ -66,16 +65,17 @@ func (c *checkpoints) store(e checkpoint.StorePointers) {
 		if c.core.StoresHalt() {
 			generations, finished = restarted(generations, m.exec.Graph()), nil
 		}
-		j.extras.attempts, j.extras.finished = attemptsToProto(m.cfg.Job.Vertices, generations), finished
-		j.extras.run = m.exec.Graph().Bytes()
+		c.extras.attempts, c.extras.finished = attemptsToProto(m.cfg.Job.Vertices, generations), finished
+		c.extras.run = m.exec.Graph().Bytes()
 	}
 	if c.core.StoresCheckpoint() {
-		m.passTrial() // the checkpoint may take effect from now on, so the previous graph can no longer resume
+		m.applySeat(m.seat.Committing())
 	}
-	e.Pointers.First, e.Pointers.Attempts, e.Pointers.Finished, e.Pointers.Run = j.extras.first, j.extras.attempts, j.extras.finished, j.extras.run
+	e.Pointers.First, e.Pointers.Run = c.extras.first, c.extras.run
+	e.Pointers.Attempts, e.Pointers.Finished = c.extras.attempts, c.extras.finished
 	pointers := proto.CloneOf(e.Pointers)
 	pointers.Savepoints = append(pointers.Savepoints, c.orphanSavepoints...) // they stay listed until they are deleted
-	pointers.Commits, j.stored = j.extras.commits, pointers
+	pointers.Commits, j.stored = c.extras.commits, pointers
 	rpc.Await(m.ep, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.cfg.Journal.StorePointers(ctx, pointers, func(cause error) {
 			m.ep.Run(func() { c.storeWaits(cause) })
@@ -187,7 +187,7 @@ func (m *JobMaster) journalStatus(e scheduler.StatusChanged) {
 		}
 		m.cfg.Journal.Restarts(n, exceptions)
 	}
-	if e.To == core.JobFailing && !m.onTrial() { // after a failed trial, the job resumes with its previous graph
+	if e.To == core.JobFailing && !m.seat.OnTrial() { // after a failed trial, the job resumes with its previous graph
 		m.cfg.Journal.Failing(failureToProto(scheduler.FailureOf(m.exec.Failure(), e.At)))
 	}
 }

@@ -33,7 +33,7 @@ func (m *JobMaster) Preload(ctx context.Context, next jobmasterapi.Switch) (out 
 	m.ep.Run(m.checkpoints.beginPreload)
 	defer func() {
 		held := out.Bytes > 0 || ctx.Err() != nil && !next.Upgrade // a program reads the layers that it writes
-		m.ep.Run(func() { m.checkpoints.endPreload(held && m.handOver.abandoned != next.ID) })
+		m.ep.Run(func() { m.checkpoints.endPreload(held && !m.seat.Abandoned(next.ID)) })
 	}()
 	if err := m.needSharable(ctx, next.ID); err != nil {
 		return out, err

@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/jobstart"
+	"github.com/flink-go/flink-go/internal/control/move"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
@@ -24,7 +25,7 @@ import (
 
 // startFacts describes the job for jobstart.For.
 func (c *checkpoints) startFacts() jobstart.Facts {
-	cfg := &c.m.cfg
+	cfg, seat := &c.m.cfg, &c.m.seat
 	facts := jobstart.Facts{Restore: cfg.Job.Restore, Periodic: c.settings.Interval > 0, Journaled: cfg.Journal != nil}
 	if !cfg.RestartIsDefault || cfg.Job.Config.Restart.Type != "" {
 		facts.Patience = c.m.exec.Patience()
@@ -32,8 +33,8 @@ func (c *checkpoints) startFacts() jobstart.Facts {
 	if cfg.Recover != nil {
 		facts.Pointers = cfg.Recover.Pointers
 	}
-	if cfg.resume != nil {
-		facts.Predecessor = &jobstart.Predecessor{DropsState: c.dropsState(), Refilled: cfg.joined.folder, Trial: cfg.trial}
+	if seat.Origin == move.HandedOver {
+		facts.Predecessor = &jobstart.Predecessor{DropsState: c.dropsState(), Refilled: seat.Terms.Joined, Trial: seat.Tried}
 		if latest := c.core.Latest(); latest != nil {
 			facts.Predecessor.Latest = latest.Folder
 		}
@@ -163,7 +164,7 @@ func (c *checkpoints) started(found *startState, err error) bool {
 		m.retire(fmt.Errorf("store pointers to checkpoints: %w", found.fault))
 		return false
 	case found.first > 0:
-		c.journal.extras.first = found.first
+		c.extras.first = found.first
 	}
 	if err != nil && c.plan.IsTakeover() && c.stopping.Load() && !isPermanent(err) {
 		m.log.Warn("the job is canceled without its checkpoints, which cannot be read", keyCause, err)
@@ -238,10 +239,10 @@ func (c *checkpoints) setFirstID(there []int64) {
 	next := c.plan.NextID(there)
 	c.core.StartAt(next)
 	c.first = next
-	if c.journal.extras.first > 0 {
-		c.first = c.journal.extras.first
+	if c.extras.first > 0 {
+		c.first = c.extras.first
 	}
-	c.journal.extras.first = c.first
+	c.extras.first = c.first
 }
 
 // numbersOf returns the ids of checkpoints that have a folder among entries.
@@ -286,7 +287,8 @@ func (c *checkpoints) read(ctx context.Context, restore graph.Restore) (*checkpo
 	if err := c.awaitFiles(ctx, meta.URL, func() error { return meta.CheckFiles(ctx) }); err != nil {
 		return nil, fmt.Errorf("restore from %s: %w", meta.URL, err)
 	}
-	if newer := meta.Newer(ctx, c.storage); newer != "" && c.m.cfg.resume == nil {
+	newer := meta.Newer(ctx, c.storage)
+	if newer != "" && c.m.seat.Origin != move.HandedOver {
 		c.m.log.Warn("the job starts from an older checkpoint than the latest: what was committed since is committed again", "folder", meta.URL, "latest", newer)
 	}
 	return meta, nil

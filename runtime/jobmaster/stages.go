@@ -49,7 +49,7 @@ func (m *JobMaster) unreadSplits() error {
 // storeCommit stores the decision to commit, so that a later leader completes the commit and does not rerun the job.
 func (m *JobMaster) storeCommit(commits scheduler.Commits) {
 	stored := func() {
-		m.passTrial() // the previous graph would repeat what this one commits
+		m.applySeat(m.seat.Committing())
 		m.apply(m.exec.CommitStored(time.Now()))
 	}
 	if m.cfg.Journal == nil {
@@ -63,14 +63,15 @@ func (m *JobMaster) storeCommit(commits scheduler.Commits) {
 	}
 	for _, v := range m.cfg.Job.Vertices {
 		if transactions := commits[v.ID]; len(transactions) > 0 {
-			j.extras.commits = append(j.extras.commits, &pb.VertexCommit{Vertex: v.ID.Bytes(), Transactions: transactions})
+			m.checkpoints.extras.commits = append(m.checkpoints.extras.commits,
+				&pb.VertexCommit{Vertex: v.ID.Bytes(), Transactions: transactions})
 		}
 	}
 	pointers := &pb.CheckpointPointers{Next: reserved(&m.cfg)}
 	if j.stored != nil {
 		pointers = proto.CloneOf(j.stored)
 	}
-	pointers.Commits = j.extras.commits
+	pointers.Commits = m.checkpoints.extras.commits
 	rpc.Await(m.ep, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.cfg.Journal.StorePointers(ctx, pointers, func(error) {})
 	}, func(_ struct{}, err error) {

@@ -18,7 +18,6 @@ import (
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/scheduler"
-	"github.com/flink-go/flink-go/slots"
 )
 
 // Suspend cancels the job's tasks and waits for them, but keeps its slots and checkpoints, so that a Successor can
@@ -27,14 +26,13 @@ import (
 func (m *JobMaster) Suspend(ctx context.Context) error {
 	const op = "suspend job"
 	_, err := rpc.Call(ctx, m.ep, func() (struct{}, error) {
-		if m.handOver.next.Recovers { // A stop would wait for tasks that cannot run, and so keep the job from recovering.
+		if m.seat.Next().Recovers { // A stop would wait for tasks that cannot run, and so keep the job from recovering.
 			m.checkpoints.run(m.checkpoints.core.RefuseWaiting(time.Now(), errRescaled))
 		}
 		if err := m.suspendable(op); err != nil {
 			return struct{}{}, err
 		}
-		m.suspend = true
-		m.apply(m.exec.Cancel(time.Now()))
+		m.applySeat(m.seat.Suspend())
 		return struct{}{}, nil
 	})
 	if err != nil {
@@ -67,7 +65,7 @@ func (m *JobMaster) Halt(ctx context.Context, id string) (o scheduler.Checkpoint
 		if err := m.suspendable(op); err != nil {
 			return struct{}{}, err
 		}
-		if m.checkpoints.readers > 0 && m.handOver.next.Upgrade { // It is unknown whether the next workers can read layers.
+		if m.checkpoints.readers > 0 && m.seat.Next().Upgrade { // It is unknown whether the next workers can read layers.
 			m.checkpoints.core.Preloading(false)
 		}
 		request := checkpoint.Request{ID: haltTrigger(id), Kind: checkpoint.Periodic, Halt: true}
@@ -89,12 +87,8 @@ func haltTrigger(id string) string { return "halt-" + id }
 // Interrupt implements jobmasterapi.Movable.
 func (m *JobMaster) Interrupt(id string, cause error) {
 	m.ep.Run(func() {
-		switch {
-		case m.exec.Status().Terminal():
-		case m.onTrial():
-			m.failTrial(cause)
-		default:
-			m.checkpoints.run(m.checkpoints.core.Withdraw(time.Now(), haltTrigger(id), cause))
+		if !m.exec.Status().Terminal() {
+			m.applySeat(m.seat.Interrupt(id, cause))
 		}
 	})
 }
@@ -119,7 +113,7 @@ func (m *JobMaster) awaitSuspension(ctx context.Context, op string) error {
 		case <-ctx.Done():
 			return rpc.ContextError(ctx, op, m.cfg.Job.ID.String())
 		}
-		if !m.suspended(m.final.Status) { // check before waiting for done, which needs the caller to record the end
+		if !m.seat.HandsOver(m.final.Status) { // check before waiting for done, which needs the caller to record the end
 			return m.hasEnded(op)
 		}
 	}
@@ -165,19 +159,6 @@ func (m *JobMaster) Dissolve(ctx context.Context) {
 	}
 }
 
-// suspended reports whether a job that ended with this status resumes under a successor. That is the case after Suspend
-// or Halt, and after a failed trial.
-func (m *JobMaster) suspended(end core.JobStatus) bool {
-	return m.suspend && end != core.JobFailed || m.onTrial() && end == core.JobFailed
-}
-
-// joined is the checkpoint of a refill. The successor restores from it instead of the job's halting checkpoint.
-type joined struct {
-	halted      move.Checkpoint // it has the ID 1 if the job had none
-	folder      string
-	provisional bool
-}
-
 // CheckpointFolder implements jobmasterapi.Movable.
 func (m *JobMaster) CheckpointFolder() string { return m.checkpoints.folder }
 
@@ -215,42 +196,13 @@ func (c *checkpoints) restorePoint() (at move.Checkpoint) {
 // trial is set and the job fails before Settled returns, the successor keeps the checkpoints. The caller can then call
 // Successor on it to resume the previous graph.
 func (m *JobMaster) Successor(job *graph.JobGraph, trial bool) (*JobMaster, error) {
-	cfg := m.cfg
-	cfg.owner, cfg.Graph = cfg.identity(), core.GraphID{}
-	cfg.Run++
-	cfg.Job, cfg.trial, cfg.resume = job, trial, m.checkpoints.core
-	cfg.upgrade, cfg.prepared, cfg.joined = false, "", joined{}
-	cfg.unproven = !m.ran && !m.cfg.ran()
-	asPlanned := trial || m.handOver.next.Recovers
-	if planned := m.handOver.next; asPlanned {
-		cfg.upgrade, cfg.prepared = planned.Upgrade, planned.ID
-		if planned.Joined != "" {
-			halted := cmp.Or(m.checkpoints.restorePoint(), move.Checkpoint{ID: 1})
-			cfg.joined = joined{halted, planned.Joined, planned.Provisional}
-		}
-	}
 	if err := m.canResume(job); err != nil {
 		return nil, err
 	}
-	var surplus []slots.PoolSlot
-	cfg.placement, surplus = m.bequeath(job, asPlanned)
-	next, err := newJobMaster(cfg)
-	if err != nil {
-		return nil, err
-	}
-	// m is closed, so its state may be read here.
-	next.checkpoints.journal.extras, next.checkpoints.failedDeletes = m.checkpoints.journal.extras, m.checkpoints.unfinishedDeletes()
-	next.checkpoints.restored, next.checkpoints.fallbacks = m.checkpoints.restored, m.checkpoints.fallbacks
-	next.secret = m.secret // the prepared workers already use this secret
-	next.placement.surplus = surplus
-	next.handOver.inherit(&m.handOver, m.token)
-	if asPlanned {
-		next.handOver.markLeft(&m.handOver.next)
-	}
-	if m.isEnded() {
-		next.exec.Continues(m.final)
-	}
-	return next, nil
+	cfg := m.cfg
+	cfg.Job, cfg.owner, cfg.Graph = job, cfg.identity(), core.GraphID{}
+	cfg.Run++
+	return newJobMaster(cfg, m.bequeath(job, trial))
 }
 
 // canResume refuses a graph with unusable checkpoint settings. The Coordinator cannot move to another directory.
@@ -277,17 +229,17 @@ func (m *JobMaster) HandOver(job *graph.JobGraph, trial bool) (jobmasterapi.JobM
 	return next, nil
 }
 
-// Settled waits until all tasks run or, after an upgrade, until the first checkpoint. An error of kind Conflict means
-// that the job ended first.
+// Settled waits until the graph is established: when all tasks run or, after an upgrade, at the first checkpoint. An
+// error of kind Conflict means that the job ended first.
 func (m *JobMaster) Settled(ctx context.Context) error {
 	const op = "wait for tasks"
 	select {
-	case <-m.settledCh:
+	case <-m.established:
 		return nil
 	default:
 	}
 	select {
-	case <-m.settledCh:
+	case <-m.established:
 		return nil
 	case <-m.ended:
 		return m.hasEnded(op)

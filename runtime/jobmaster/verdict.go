@@ -25,7 +25,7 @@ type failureStore interface {
 
 // judge answers scheduler.RequestVerdict.
 func (m *JobMaster) judge(end core.JobStatus) {
-	if m.suspended(end) {
+	if m.seat.HandsOver(end) {
 		m.apply(m.exec.Judged(time.Now(), scheduler.Verdict{Resumes: true}))
 		return
 	}
@@ -53,7 +53,7 @@ func (c *checkpoints) secureLatest() {
 	if m.exec.Status() == core.JobFailing && m.cfg.Journal != nil {
 		failure = failureToProto(m.failure(m.exec.Failure()))
 	}
-	writes, first, latest := slices.Collect(maps.Values(c.writes)), c.journal.extras.first, c.latest()
+	writes, first, latest := slices.Collect(maps.Values(c.writes)), c.extras.first, c.latest()
 	rpc.Await(m.ep, func(ctx context.Context) (none struct{}, err error) {
 		ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
 		defer cancel()
@@ -75,7 +75,7 @@ func (c *checkpoints) doubt() error {
 	switch restore := c.context(); {
 	case restore.GetRestore() == "" && c.m.cfg.Job.Restore.Path != "":
 		return errors.New("the job has not read the checkpoint that it starts from")
-	case restore.GetAllowNonRestored() && c.m.onTrial():
+	case restore.GetAllowNonRestored() && c.m.seat.OnTrial():
 		return errors.New("the job has ended in an upgrade that may drop state")
 	}
 	return nil

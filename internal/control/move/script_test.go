@@ -12,7 +12,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 )
 
-// TestScripts runs testdata/*/*.txt. Each line of a `move` or `trial` block is an event, and the answer lists its
+// TestScripts runs testdata/*/*.txt. Each line of a block is an event, and the answer lists its
 // effects. Time stands still but for `wait`, which calls Tick whenever it is due. go test -rewrite regenerates the
 // answers.
 func TestScripts(t *testing.T) {
@@ -29,9 +29,15 @@ func TestScripts(t *testing.T) {
 			}
 			limits := Limits{Step: a.duration("timeout", "5m"), Slots: a.duration("slot-timeout", "5m")}
 			event := s.moveEvent
-			if d.Cmd == "trial" {
+			switch d.Cmd {
+			case "seat":
+				event = s.seatEvent
+				if a.has("taken-over") {
+					s.seat = FirstSeat(TakenOver)
+				}
+			case "trial":
 				s.trial, event = NewTrial(s.now, kind, limits), s.trialEvent
-			} else {
+			default:
 				var effects []Effect
 				s.move, effects = Begin(s.now, a.plan(kind, limits))
 				s.show("begin", s.describe(effects))
@@ -125,6 +131,7 @@ type script struct {
 	t          *testing.T
 	move       *Move
 	trial      *Trial
+	seat       Seat
 	start, now time.Time
 	out        strings.Builder
 }

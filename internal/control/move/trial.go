@@ -18,7 +18,7 @@ const (
 )
 
 // Trial judges the new graph of a move: a Rescale until all tasks run, an Upgrade until its first checkpoint. An error
-// from any method fails the trial. The owner stops calling it when a checkpoint counts.
+// from any method fails the trial. The Seat stops calling it when a checkpoint counts.
 type Trial struct {
 	kind     Kind
 	limits   Limits
