@@ -38,12 +38,14 @@ type Claim struct {
 	Has     int    // the slots of its graph
 	Movable bool   // it can resume elsewhere from a checkpoint
 	Move    *Moving
+	// RollsOut says that a rollout waits for the job to leave the outdated TaskManagers.
+	RollsOut bool
 }
 
 // Moving describes a move that is under way.
 type Moving struct {
 	Slots   int  // of the next graph
-	Leaves  bool // it does without the slots of draining TaskManagers
+	Leaves  bool // it does without the slots of draining or outdated TaskManagers
 	Own     bool // the Adapter has asked for it
 	Planned bool // it needs a checkpoint of the running tasks
 	Certain bool // it cannot be given up
@@ -67,6 +69,7 @@ type Decision struct {
 	Reason string // for the action, or for a wait; "" if the job is where it should be
 	// StandsBack says that the job must neither hold nor request slots, because it cannot get enough of them.
 	StandsBack bool
+	RollsOut   bool // the action is that for Claim.RollsOut
 	// Room is how many slots the job could have at once, and Spare how many more other jobs would give up for it.
 	Room, Spare int
 }
@@ -116,11 +119,13 @@ type round struct {
 	cluster slots.Inventory
 	free    int  // slots that no move counts on
 	urgent  bool // a job cannot run or leave until others give up slots
+
+	relocating bool // see relocates
 }
 
 // Decide returns what to do now. The claims are in the order of submission.
 func (a *Adapter) Decide(now time.Time, cluster slots.Inventory, claims []Claim) Decisions {
-	d := round{now: now, cluster: cluster, free: cluster.Free}
+	d := round{now: now, cluster: cluster, free: cluster.Free, relocating: slices.ContainsFunc(claims, relocates)}
 	demands, surplus := make([]slots.Demand, len(claims)), 0
 	// Without adaptive jobs, the ResourceManager's order of arrival decides alone, and waiting jobs collect slots.
 	shared := len(claims) > 1 && !cluster.OnDemand &&
@@ -228,6 +233,9 @@ func (d *round) decide(c *Claim, j *adaptation, share int) Decision {
 	if idle && c.Movable {
 		slotsNow = c.fit(min(share, h.Held+d.free))
 	}
+	if c.Steady {
+		slotsNow = min(slotsNow, d.growthLimit(c, h))
+	}
 	since(&j.steady, d.now, idle && c.Steady)
 	since(&j.unsteady, d.now, idle && !c.Steady)
 	since(&j.drained, d.now, h.Leaving > 0)
@@ -239,6 +247,8 @@ func (d *round) decide(c *Claim, j *adaptation, share int) Decision {
 	switch {
 	case c.Move != nil:
 		return d.follow(c, h, short)
+	case d.leavesOutdated(c, h) > 0:
+		return d.rollOut(c, j, d.leavesOutdated(c, h))
 	case !c.Live || !c.Movable:
 		return Decision{}
 	case short && c.Enabled:

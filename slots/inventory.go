@@ -14,6 +14,7 @@ type Inventory struct {
 	OnDemand    bool // the cluster starts TaskManagers when it needs them
 	Startable   int  // the slots that it may still add in that way
 	Draining    []core.ResourceID
+	Outdated    Outdated
 	Jobs        map[core.JobID]Holding
 }
 
@@ -57,6 +58,7 @@ func (m *Manager) Inventory() Inventory {
 		}
 	}
 	slices.Sort(in.Draining)
+	in.Outdated = m.countOutdated(&in)
 	return in
 }
 

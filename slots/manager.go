@@ -87,6 +87,7 @@ type Manager struct {
 	backlog backlog
 	weights map[core.JobID]float64 // see Weigh
 
+	outdated map[core.ResourceID]*managerTM
 	draining map[core.ResourceID]*managerTM
 	wished   int // see Wish
 	version  int // see Version
@@ -204,6 +205,7 @@ func NewManager(cfg ManagerConfig) *Manager {
 		tms:      make(map[core.ResourceID]*managerTM),
 		jobs:     make(map[core.JobID]*managerJob),
 		pending:  make(map[core.ResourceID]*managerTM),
+		outdated: make(map[core.ResourceID]*managerTM),
 		draining: make(map[core.ResourceID]*managerTM),
 		owned:    make(map[core.JobID]map[core.ResourceProfile]int),
 		hosts:    make(map[core.JobID]map[*managerSlot]*managerTM),
@@ -252,6 +254,9 @@ func (m *Manager) Register(now time.Time, id core.ResourceID, instance core.Inst
 	avoided := m.cfg.Avoids != nil && m.cfg.Avoids(id)
 	m.tms[id] = &managerTM{id: id, instance: instance, seq: m.seq, managed: managed, avoided: avoided}
 	m.unreported++
+	if avoided {
+		m.outdated[id] = m.tms[id]
+	}
 	return nil
 }
 
@@ -285,6 +290,7 @@ func (m *Manager) startFailed(now time.Time, w *managerTM) {
 // remove forgets a registered TaskManager.
 func (m *Manager) remove(tm *managerTM) {
 	delete(m.tms, tm.id)
+	delete(m.outdated, tm.id)
 	delete(m.draining, tm.id)
 	m.version++
 	if !tm.reported {

@@ -15,7 +15,6 @@ import (
 	"github.com/flink-go/flink-go/internal/control/history"
 	"github.com/flink-go/flink-go/internal/control/locations"
 	"github.com/flink-go/flink-go/internal/leader/application"
-	"github.com/flink-go/flink-go/internal/leader/rollout"
 	"github.com/flink-go/flink-go/internal/leader/savepoints"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
@@ -190,12 +189,6 @@ func startControl(c *conf.Config, log *slog.Logger, service rpc.Service, d drive
 				return scheduler.Adaptivity{}
 			}
 			return adaptivityOf(forJob, onDemand)
-		},
-		Destination: func(ctx context.Context, next *graph.JobGraph) ([]core.ResourceID, error) {
-			if conf.ClusterRevision.Get(c) == "" {
-				return nil, nil
-			}
-			return rollout.Destination(ctx, rm, next)
 		},
 		NewJobMaster: func(job *graph.JobGraph, start dispatcher.Start) (dispatcher.JobMaster, error) {
 			cfg, err := configure(job)

@@ -45,6 +45,8 @@ type jobAdaptation struct {
 	condition scheduler.Condition
 	decision  scheduler.Decision
 
+	rollsOut, rolledOut bool // see DrainOutdated
+
 	of         *graph.JobGraph // from which the rest was derived
 	adaptivity scheduler.Adaptivity
 	bounds     scheduler.Bounds
@@ -161,6 +163,7 @@ func (d *Dispatcher) claimOf(r *jobManagerRunner) scheduler.Claim {
 	}
 	j := d.adaptationOf(r, job)
 	c.Adaptivity, c.Bounds = j.adaptivity, j.bounds
+	c.RollsOut = j.rollsOut && !j.rolledOut
 	return c
 }
 
@@ -223,13 +226,16 @@ func (d *Dispatcher) fitted(r *jobManagerRunner, next *graph.JobGraph, refills b
 	return rescale.Apply(next, j.bounds.Fit(room))
 }
 
-// leavable returns the draining TaskManagers if the job has slots there, and its next graph can do without them.
-func (d *Dispatcher) leavable(r *jobManagerRunner, next *graph.JobGraph) []core.ResourceID {
-	cluster := &d.adaptation.cluster
-	if cluster.Jobs[r.id].Leaving == 0 || !canMove(next) || r.adaptation.decision.Room < scheduler.SlotsOf(next) {
+// leavable returns the TaskManagers that a job leaves in a move.
+func leavable(cluster *slots.Inventory, target *moveTarget) []core.ResourceID {
+	next, needs := target.to, scheduler.SlotsOf(target.to)
+	if !canMove(next) && cluster.Outdated.Held[next.ID] == 0 { // A staged job finishes on a draining TaskManager.
 		return nil
 	}
-	return cluster.Draining
+	if target.route == move.Refill { // The filling job takes as many.
+		needs *= 2
+	}
+	return cluster.Leavable(next.ID, needs)
 }
 
 // beginOwnMove begins a move that no client has asked for.
@@ -247,9 +253,9 @@ func (d *Dispatcher) beginOwnMove(r *jobManagerRunner, v scheduler.Decision) {
 		d.adaptSoon()
 		return
 	}
-	target.own, target.reason = true, v.Reason
+	target.own, target.reason, target.rollsOut = true, v.Reason, v.RollsOut
 	d.log.Info("job adapts to the slots", logJob, r.id, "slots", v.Slots, "reason", v.Reason)
-	d.startMove(r, target, core.NewJobID().String())
+	d.startMove(r, target, core.NewJobID().String(), &d.adaptation.cluster)
 }
 
 // supersede gives up the job's move, if that is still possible.

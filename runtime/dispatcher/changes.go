@@ -46,7 +46,7 @@ func (d *Dispatcher) changeBegins(r *jobManagerRunner, mv *jobMove) {
 		c.Kind = changes.Bounds
 	case mv.route == move.Recover && !r.adaptation.condition.Ran:
 		c.Kind = changes.Start
-	case mv.own && mv.core.Leaves() != nil:
+	case mv.own && !mv.rollsOut && mv.core.Leaves() != nil:
 		c.Kind = changes.Drain
 	case mv.route == move.Recover:
 		c.Kind = changes.Recovery

@@ -64,7 +64,8 @@ type Config struct {
 	Cluster    SlotWatcher
 	Adaptivity func(*graph.JobGraph) scheduler.Adaptivity
 	// Destination returns the TaskManagers to which an upgrade or a rescale to this graph moves the job, or nil if the
-	// job stays on its current ones. It may be nil, and must honor ctx.
+	// job stays on its current ones. It may be nil, and must honor ctx. Jobs leave the draining and outdated
+	// TaskManagers of Cluster without it.
 	Destination func(ctx context.Context, next *graph.JobGraph) ([]core.ResourceID, error)
 	// Storage opens savepoint directories. nil supports only local files.
 	Storage *storage.Registry

@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/scheduler"
+	"github.com/flink-go/flink-go/slots"
 )
 
 // moveTarget is the immutable goal of a move: a rescale, an upgrade or a rollback.
@@ -30,6 +31,7 @@ type moveTarget struct {
 	rollback bool
 	reason   string // why it moves; "" if a user has asked for it
 	own      bool   // the Adapter has asked for it
+	rollsOut bool   // it has done so for a rollout
 }
 
 // plainRoute returns the route of a job's move that has no reason for another one.
@@ -89,6 +91,12 @@ func (d *Dispatcher) beginMove(
 	if err := d.awaitOwnMove(ctx, op, r); err != nil {
 		return err
 	}
+	var cluster slots.Inventory // The client may know of TaskManagers that the Adapter has not seen yet.
+	if d.cfg.Cluster != nil {
+		if cluster, err = d.cfg.Cluster.Inventory(ctx); err != nil {
+			return err
+		}
+	}
 	_, err = rpc.Call(ctx, d.endpoint, func() (struct{}, error) {
 		if _, known := r.moves[trigger]; known {
 			return struct{}{}, nil
@@ -121,7 +129,7 @@ func (d *Dispatcher) beginMove(
 		if err := cmp.Or(d.cfg.Locations.Checkpoint(to), d.cfg.Locations.Submission(to)); err != nil {
 			return refused(core.Invalid, err.Error())
 		}
-		d.startMove(r, target, trigger)
+		d.startMove(r, target, trigger, &cluster)
 		return struct{}{}, nil
 	})
 	if err != nil {
@@ -154,7 +162,7 @@ func (d *Dispatcher) awaitOwnMove(ctx context.Context, op string, r *jobManagerR
 	return nil
 }
 
-func (d *Dispatcher) startMove(r *jobManagerRunner, target moveTarget, trigger string) {
+func (d *Dispatcher) startMove(r *jobManagerRunner, target moveTarget, trigger string, cluster *slots.Inventory) {
 	mv := &jobMove{
 		moveTarget: target, trigger: trigger, from: r.job, master: r.master, stopWork: func() {}, stopTick: func() {},
 		over: make(chan struct{}),
@@ -179,7 +187,7 @@ func (d *Dispatcher) startMove(r *jobManagerRunner, target moveTarget, trigger s
 		// A backpressured job with unaligned checkpoints waits for an aligned one only to keep its records in order.
 		Halts:      full && (mv.kind == move.Upgrade || !m.Unaligned() || rescale.MustDrain(mv.from, mv.to)),
 		DropsState: mv.to.Restore.AllowNonRestored, Limits: movable(r.master).MoveLimits(),
-		Leaves: d.leavable(r, mv.to), Preloads: full,
+		Leaves: leavable(cluster, &target), Preloads: full,
 	})
 	d.changeBegins(r, mv)
 	d.adaptSoon()
@@ -255,6 +263,7 @@ func (d *Dispatcher) reportMove(r *jobManagerRunner, mv *jobMove, failure error)
 	d.changeReported(r, mv)
 	if mv.own && !mv.superseded {
 		d.adaptation.core.Moved(time.Now(), r.id, failure)
+		r.adaptation.rolledOut = r.adaptation.rolledOut || mv.rollsOut
 	}
 	if mv.route == move.Store && failure == nil && r.job == mv.from {
 		r.job = mv.to

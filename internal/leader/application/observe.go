@@ -39,7 +39,7 @@ func (c *Controller) observe(ctx context.Context) (f facts, err error) {
 	if f.agreed, err = c.Agreed(ctx); err != nil {
 		return f, err
 	}
-	f.room, err = c.room(ctx)
+	f.room, err = c.room(ctx, picture)
 	return f, err
 }
 
@@ -147,7 +147,7 @@ func (c *Controller) describe(ctx context.Context, picture *scheduler.ArchivedJo
 func graphID(g *graph.JobGraph) string { return digest(g.ID, g.Hash, g.Program.Blob, g.Program.Args) }
 
 // room counts the slots for the next version. During a rollout, those of outdated TaskManagers are about to go.
-func (c *Controller) room(ctx context.Context) (int, error) {
+func (c *Controller) room(ctx context.Context, job *scheduler.ArchivedJob) (int, error) {
 	if c.OnDemand {
 		return math.MaxInt, nil
 	}
@@ -158,6 +158,9 @@ func (c *Controller) room(ctx context.Context) (int, error) {
 	complete, err := rollout.Complete(ctx, c.Registry, conf.ClusterRevision.Get(c.Manifest.conf))
 	if complete {
 		return p.Room + p.RoomOutdated, err
+	}
+	if job != nil && !p.HasTasksOf(job) { // An upgrade leaves only those that have registered with this leader.
+		return 0, err
 	}
 	return p.Room, err
 }

@@ -2,67 +2,58 @@
 //
 // JobManagers and TaskManagers have a revision. Those TaskManagers whose revision is not the leader's are outdated. A
 // new TaskManager reports that it is ready only when the rollout of its revision is complete, so Kubernetes keeps the
-// outdated ones until then. Meanwhile the leader moves each job to the new ones, by a rescale to the same graph or by
-// the upgrade of an application.
+// outdated ones until then. Meanwhile the outdated ones are drained. This package only says when that begins and when it
+// is complete; scheduler.Adapter moves the jobs, as in any drain. See docs/design/moves.md.
 //
 // decide.go is pure. Run belongs to one goroutine of a leader session, and any goroutine may call the other functions.
 package rollout
 
 import (
+	"slices"
 	"time"
 
 	"github.com/flink-go/flink-go/core"
 )
 
-// mostTries bounds how often the Dispatcher is asked to begin the move of a job.
-const mostTries = 3
+// leastPatience is the time that the Dispatcher always gets to begin the move of a job that has room.
+const leastPatience = time.Second
 
 // facts are one observation of the cluster.
 type facts struct {
-	agreed    bool // most JobManagers have the leader's manifest
-	upgrading bool // the application is about to move by itself
-	moving    bool // the latest move has no outcome yet
-	jobs      []job
+	agreed    bool         // most JobManagers have the leader's manifest
+	upgrading bool         // the application is about to move by itself
+	unplaced  bool         // it is not known yet where some job runs
+	outdated  []core.JobID // of the others, those with slots on outdated TaskManagers
+
+	moving bool         // a job is leaving them
+	over   []core.JobID // the jobs that have done so, or have failed to
 }
 
-type job struct {
-	id        core.JobID
-	outdated  bool // it has slots on outdated TaskManagers
-	fits      bool // on the others
-	unsettled bool // it is not known yet where it runs
+// drains returns the jobs that are to leave the outdated TaskManagers now.
+func (f *facts) drains() []core.JobID {
+	if !f.agreed || f.upgrading {
+		return nil
+	}
+	return f.outdated
 }
 
-// decider leads one rollout.
+// decider says when one rollout is complete.
 type decider struct {
 	patience time.Duration
 	since    time.Time // of the wait for slots
-	tries    map[core.JobID]int
+	held     time.Time // when the drain last could not begin a move
 }
 
-// step returns the job to move now, if there is one, or that the rollout is complete. Jobs move one after the other,
-// because they compete for the free slots. One that cannot move is left to the handoffs of its TaskManagers.
-func (d *decider) step(now time.Time, f facts) (move core.JobID, complete bool) {
+// complete tells whether the outdated TaskManagers may stop. A job that cannot move is left to their shutdown.
+func (d *decider) complete(now time.Time, f *facts) bool {
 	if d.since.IsZero() || !f.agreed || f.moving {
 		d.since = now
 	}
-	if !f.agreed || f.upgrading || f.moving {
-		return move, false
+	held := !f.agreed || f.upgrading || f.moving
+	if held || d.held.IsZero() {
+		d.held = now
 	}
-	waits := false
-	for _, j := range f.jobs {
-		switch {
-		case j.unsettled:
-			waits = true
-		case !j.outdated || d.tries[j.id] >= mostTries:
-		case j.fits:
-			d.tries[j.id]++
-			return j.id, false
-		default:
-			waits = true
-		}
-	}
-	return move, !waits || now.Sub(d.since) >= d.patience
+	due := func(id core.JobID) bool { return !slices.Contains(f.over, id) }
+	waits := f.unplaced || slices.ContainsFunc(f.outdated, due)
+	return !held && (!waits || now.Sub(d.since) >= d.patience && now.Sub(d.held) >= leastPatience)
 }
-
-// begun says that the Dispatcher has accepted a move. It is not repeated, as a failed one may have restarted the job.
-func (d *decider) begun(id core.JobID) { d.tries[id] = mostTries }

@@ -12,47 +12,46 @@ import (
 )
 
 func TestDecider(t *testing.T) {
-	a, b := core.JobID{1}, core.JobID{2}
-	movable := func(id core.JobID) job { return job{id: id, outdated: true, fits: true} }
-	agreed := func(jobs ...job) facts { return facts{agreed: true, jobs: jobs} }
+	one, both := []core.JobID{{1}}, []core.JobID{{1}, {2}}
 	type step struct {
 		second   int64
 		facts    facts
-		move     core.JobID
+		drains   int
 		complete bool
 	}
 	for name, steps := range map[string][]step{
 		"a minority does nothing": {
-			{facts: facts{jobs: []job{movable(a)}}}, {second: 999}, {second: 999, facts: agreed(), complete: true},
+			{facts: facts{outdated: one}}, {second: 999}, {second: 999, facts: facts{agreed: true}, complete: true},
 		},
 		"the application moves by itself": {
-			{facts: facts{agreed: true, upgrading: true, jobs: []job{movable(a)}}},
-			{facts: agreed(job{id: a}), complete: true},
+			{facts: facts{agreed: true, upgrading: true, outdated: one}},
+			{facts: facts{agreed: true}, complete: true},
 		},
-		"jobs move once each, also if that fails": {
-			{facts: agreed(movable(a), movable(b)), move: a},
-			{second: 999, facts: facts{moving: true}},
-			{second: 999, facts: agreed(movable(a), movable(b)), move: b},
-			{second: 999, facts: agreed(movable(a), job{id: b}), complete: true},
-		},
-		"slots come late": {
-			{facts: agreed(job{id: a, unsettled: true})},
-			{second: 30, facts: agreed(job{id: a, outdated: true})},
-			{second: 99, facts: agreed(movable(a)), move: a},
+		"moves may take long, and fail": {
+			{facts: facts{agreed: true, outdated: both}, drains: 2},
+			{second: 999, facts: facts{agreed: true, outdated: both, moving: true}, drains: 2},
+			{second: 999, facts: facts{agreed: true, outdated: both, over: one}, drains: 2},
+			{second: 999, facts: facts{agreed: true, outdated: one, over: both}, drains: 1, complete: true},
 		},
 		"slots never come": {
-			{facts: agreed(job{id: a, outdated: true})},
-			{second: 60, facts: agreed(job{id: a, outdated: true}), complete: true},
+			{facts: facts{agreed: true, unplaced: true}},
+			{second: 30, facts: facts{agreed: true, outdated: one}, drains: 1},
+			{second: 60, facts: facts{agreed: true, outdated: one}, drains: 1, complete: true},
+		},
+		"the application has waited for longer than the timeout": {
+			{facts: facts{agreed: true, upgrading: true, outdated: both}},
+			{second: 99, facts: facts{agreed: true, upgrading: true, outdated: both}},
+			{second: 99, facts: facts{agreed: true, outdated: one}, drains: 1},
+			{second: 101, facts: facts{agreed: true, outdated: one}, drains: 1, complete: true},
 		},
 	} {
-		d := decider{patience: time.Minute, tries: map[core.JobID]int{}}
+		d := decider{patience: time.Minute}
 		for i, s := range steps {
-			move, complete := d.step(time.Unix(s.second, 0), s.facts)
-			if move != s.move || complete != s.complete {
-				t.Fatalf("%s, step %d: move %v and complete %v, want %v and %v",
-					name, i, move, complete, s.move, s.complete)
+			drains, complete := len(s.facts.drains()), d.complete(time.Unix(s.second, 0), &s.facts)
+			if drains != s.drains || complete != s.complete {
+				t.Fatalf("%s, step %d: %d jobs drain and complete is %v, want %d and %v",
+					name, i, drains, complete, s.drains, s.complete)
 			}
-			d.begun(move)
 		}
 	}
 }
@@ -77,7 +76,7 @@ func TestSpareSlotsDoNotTellWhereAJobRuns(t *testing.T) {
 	for _, name := range []string{"new", "old"} {
 		all = append(all, &pb.TaskManagerInfo{ResourceId: name, Slots: []*pb.SlotStatus{{JobId: id.Bytes()}}})
 		p, err := PlacementOf(t.Context(), all, id)
-		if got := p.hasTasksOf(picture); err != nil || got != (name == "old") {
+		if got := p.HasTasksOf(picture); err != nil || got != (name == "old") {
 			t.Errorf("after %s has registered, the job's place is known: %v (%v)", name, got, err)
 		}
 	}

@@ -2,9 +2,8 @@ package rollout
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/flink-go/flink-go/core"
@@ -12,22 +11,23 @@ import (
 	"github.com/flink-go/flink-go/internal/leader/monitor"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/rpc"
-	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/metrics/jobs"
 	"github.com/flink-go/flink-go/runtime/registry"
-	"github.com/flink-go/flink-go/scheduler"
 )
 
-const (
-	poll   = 250 * time.Millisecond
-	reason = "its TaskManagers are being replaced"
-)
+const poll = 250 * time.Millisecond
+
+// Dispatcher is what a rollout needs of the leader's.
+type Dispatcher interface {
+	rpc.DispatcherGateway
+	DrainOutdated(ctx context.Context, jobs []core.JobID) (over []core.JobID, moving bool, err error)
+}
 
 // Config is what Run needs. All fields must be set.
 type Config struct {
 	Revision     string
 	Patience     time.Duration // for the slots of new TaskManagers
-	Dispatcher   rpc.DispatcherGateway
+	Dispatcher   Dispatcher
 	TaskManagers TaskManagers
 	Registry     registry.Registry
 	Epoch        int64
@@ -39,12 +39,11 @@ type Config struct {
 type runner struct {
 	Config
 	decider decider
-	move    *pb.RequestCheckpointOperationRequest // in progress
 }
 
 // Run returns when the rollout of the revision is complete, or ctx ends.
 func Run(ctx context.Context, cfg Config) {
-	r := &runner{Config: cfg, decider: decider{patience: cfg.Patience, tries: map[core.JobID]int{}}}
+	r := &runner{Config: cfg, decider: decider{patience: cfg.Patience}}
 	for {
 		complete, err := r.step(ctx)
 		if err != nil && core.KindOf(err) != core.Unavailable && ctx.Err() == nil {
@@ -64,35 +63,26 @@ func (r *runner) step(ctx context.Context) (complete bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	next, complete := r.decider.step(time.Now(), f)
-	switch {
-	case next != core.JobID{}:
-		return false, r.begin(ctx, next)
-	case !complete:
+	if f.over, f.moving, err = r.Dispatcher.DrainOutdated(ctx, f.drains()); err != nil {
+		return false, err
+	}
+	if !r.decider.complete(time.Now(), &f) {
 		return false, nil
 	}
-	for _, j := range f.jobs {
-		if j.outdated {
-			r.Log.Warn("a job was not moved to the new TaskManagers, and restarts whenever an old one leaves",
-				"job", j.id, "enough-slots", j.fits)
+	if _, f.moving, err = r.Dispatcher.DrainOutdated(ctx, nil); err != nil || f.moving {
+		return false, err
+	}
+	for _, id := range f.outdated {
+		if !slices.Contains(f.over, id) { // The Dispatcher has logged the outcome of the others.
+			r.Log.Warn("a job was not moved to the new TaskManagers, and restarts whenever an old one leaves", "job", id)
 		}
 	}
-	r.Log.Info("the TaskManagers of this revision take over", "revision", r.Revision)
+	r.Log.Info("the TaskManagers of this revision are ready", "revision", r.Revision)
 	return true, entry.Put(ctx, r.Registry, r.Epoch, map[string][]byte{completeEntry: []byte(r.Revision)})
 }
 
 func (r *runner) observe(ctx context.Context) (f facts, err error) {
 	f.upgrading = r.Upgrading() // first, so that the slots are those after the upgrade
-	if r.move != nil {
-		op, err := r.Dispatcher.RequestCheckpointOperation(ctx, r.move)
-		if err != nil && core.KindOf(err) != core.NotFound {
-			return f, err
-		}
-		if f.moving = err == nil && !op.GetDone(); f.moving {
-			return f, nil
-		}
-		r.move = nil
-	}
 	if f.agreed, err = r.Agreed(ctx); err != nil {
 		return f, err
 	}
@@ -109,30 +99,12 @@ func (r *runner) observe(ctx context.Context) (f facts, err error) {
 		if err != nil {
 			return f, err
 		}
-		starts := picture.Status == core.JobReconciling || picture.Status == core.JobInitializing
-		f.jobs = append(f.jobs, job{
-			id: id, outdated: p.HeldOutdated > 0,
-			fits:      picture.Graph != nil && p.Room >= scheduler.SlotsOf(picture.Graph),
-			unsettled: starts || !p.hasTasksOf(picture),
-		})
+		switch {
+		case picture.Status == core.JobReconciling || picture.Status == core.JobInitializing || !p.HasTasksOf(picture):
+			f.unplaced = true
+		case p.HeldOutdated > 0:
+			f.outdated = append(f.outdated, id)
+		}
 	}
 	return f, nil
-}
-
-func (r *runner) begin(ctx context.Context, id core.JobID) error {
-	picture, err := monitor.ReadJob(ctx, r.Dispatcher, id)
-	if err != nil || picture.Status.Terminal() {
-		return err
-	}
-	in := &pb.RescaleJobRequest{JobId: id.Bytes(), TriggerId: core.NewJobID().String(), Reason: reason}
-	if in.JobGraph, err = json.Marshal(picture.Graph); err == nil {
-		_, err = r.Dispatcher.RescaleJob(ctx, in)
-	}
-	if err != nil {
-		return fmt.Errorf("move job %s: %w", id, err)
-	}
-	r.Log.Info("job moves to the new TaskManagers", "job", id, "revision", r.Revision)
-	r.decider.begun(id)
-	r.move = &pb.RequestCheckpointOperationRequest{JobId: in.GetJobId(), TriggerId: in.GetTriggerId()}
-	return nil
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
-	"github.com/flink-go/flink-go/internal/leader/rollout"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/dispatcher"
@@ -68,12 +67,6 @@ func (c *cluster) lead() error {
 	jm.disp = dispatcher.New(dispatcher.Config{
 		Log: log, Registry: reached{c.registry, c.network, jm.name, c.inOutage}, Epoch: jm.leader.GetEpoch(), TakeOverTimeout: takeOverTimeout, Storage: files,
 		Cluster: jm.rm, Adaptivity: c.adaptivity,
-		Destination: func(ctx context.Context, next *graph.JobGraph) ([]core.ResourceID, error) {
-			if c.plan.Revision == "" {
-				return nil, nil
-			}
-			return rollout.Destination(ctx, jm.rm, next)
-		},
 		Successor: c.successor,
 		NewJobMaster: func(job *graph.JobGraph, start dispatcher.Start) (dispatcher.JobMaster, error) {
 			config := configOf(job)
