@@ -25,7 +25,7 @@ const (
 
 // abortion lets the sinks of a failing or canceled job roll back their prepared transactions, which may hold locks, and
 // remove the leftovers of lost attempts. It uses separate tasks, one per vertex and all in one slot, so that the states
-// of the real subtasks still show why the job ended. A job without stages also commits; see settle.go.
+// of the real subtasks still show why the job ended. A job without stages also commits; see verdict.go.
 type abortion struct {
 	begun bool
 	tasks []*task // of the vertices that are not known to be clean
@@ -74,7 +74,7 @@ func (x *ExecutionGraph) windUp() bool {
 	case x.stages != nil:
 		a.begun, a.tasks = true, x.aborters()
 	default:
-		x.beginSettling()
+		x.beginResolving()
 	}
 	if !x.advanceAbort(a) {
 		return false
@@ -244,7 +244,7 @@ func (x *ExecutionGraph) transactionsOf(tasks []*task) (all []string) {
 			names = x.abort.named(t.vertex, t.commit...)
 		}
 		for _, op := range t.vertex.Operators {
-			if x.stages == nil && x.settles(op) {
+			if x.stages == nil && x.resolves(op) {
 				names = append(names, fmt.Sprintf("those of %q", op.Name))
 			} else if op.CleansUp && t.vertex.interrupted && !x.Committing() {
 				names = append(names, fmt.Sprintf("any that unfinished attempts of %q have begun", op.Name))

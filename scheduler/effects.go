@@ -26,7 +26,7 @@ type Deploy struct {
 	Workers      []string          // data addresses, which Locations refer to
 	Locations    []VertexLocations // by vertex index; locates the subtasks of this Deploy and those with partitions
 	Commits      Commits           // the attempts of these vertices only commit
-	Abort        bool              // those attempts abort the transactions instead, or settle them
+	Abort        bool              // those attempts abort the transactions instead, or resolve them
 }
 
 // Deployment is the part of a Deploy that one TaskManager gets.

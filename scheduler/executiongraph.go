@@ -260,7 +260,7 @@ func (x *ExecutionGraph) end() []Effect {
 		x.skipDelay()
 	}
 	x.loss, x.concurrentRecorded = false, false
-	x.state.settle()
+	x.state.proceed()
 	x.limitCommit()
 	x.advance()
 	if !x.state.schedules() {

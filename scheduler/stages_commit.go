@@ -62,7 +62,7 @@ func (x *ExecutionGraph) limitCommit() {
 	err := fmt.Errorf("the commit did not complete within %v after the job was canceled: part of its output may be "+
 		"visible, so remove or overwrite that before you run the job again", commitTimeout)
 	x.toFailing([]failed{{info: FailureOf(core.E("cancel job", core.Unavailable, x.job.ID.String(), err), x.now)}})
-	x.state.settle()
+	x.state.proceed()
 }
 
 // Stop ends a staged job that is not Committing as Cancel does, but as FINISHED, like any job that stops with a
@@ -92,7 +92,7 @@ func (x *ExecutionGraph) beginCommit() bool {
 	}
 	if err := operator.CheckFinalCommit(bytes); err != nil {
 		x.toFailing([]failed{{info: FailureOf(err, x.now)}})
-		x.state.settle()
+		x.state.proceed()
 		return true
 	}
 	x.stages.phase = commitStoring

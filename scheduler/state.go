@@ -14,7 +14,7 @@ type jobState interface {
 	start()                   // handles Start
 	cancel()                  // handles Cancel
 	failed(failures []failed) // handles the failures of one event; the first is the root cause
-	settle()                  // makes the transitions that are due after an event
+	proceed()                 // makes the transitions that are due after an event
 }
 
 func (x *ExecutionGraph) enter(s jobState, cause *FailureInfo) {

@@ -13,7 +13,7 @@ func (cancelling) cancel()                {}
 // failed ignores failures, because the attempts are meant to end anyway.
 func (cancelling) failed([]failed) {}
 
-func (s cancelling) settle() {
+func (s cancelling) proceed() {
 	if s.x.windUp() {
 		end := core.JobCanceled
 		if s.x.stages != nil && s.x.stages.stopped {

@@ -7,7 +7,7 @@ type created struct{ x *ExecutionGraph }
 
 func (created) status() core.JobStatus { return core.JobCreated }
 func (created) schedules() bool        { return false }
-func (created) settle()                {}
+func (created) proceed()               {}
 
 // start moves to RUNNING. As in Flink, a job is already RUNNING while it waits for slots.
 func (s created) start() {

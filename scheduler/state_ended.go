@@ -13,4 +13,4 @@ func (ended) schedules() bool          { return false }
 func (ended) start()                   {}
 func (ended) cancel()                  {}
 func (ended) failed([]failed)          {}
-func (ended) settle()                  {}
+func (ended) proceed()                 {}

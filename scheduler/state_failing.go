@@ -22,7 +22,7 @@ func (s failing) failed(failures []failed) {
 	}
 }
 
-func (s failing) settle() {
+func (s failing) proceed() {
 	if s.x.windUp() {
 		s.x.enter(ended{s.x, core.JobFailed}, s.x.failure)
 	}

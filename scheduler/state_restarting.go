@@ -20,7 +20,7 @@ func (s restarting) failed(failures []failed) {
 	}
 }
 
-func (s restarting) settle() {
+func (s restarting) proceed() {
 	s.x.restartDue()
 	if s.x.stopping == 0 {
 		s.x.enter(running{s.x}, nil)

@@ -18,7 +18,7 @@ func (s running) failed(failures []failed) {
 	}
 }
 
-func (s running) settle() {
+func (s running) proceed() {
 	if s.x.finished == len(s.x.tasks) && !s.x.beginCommit() {
 		s.x.enter(ended{s.x, core.JobFinished}, nil)
 	}

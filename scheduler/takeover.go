@@ -238,7 +238,7 @@ func (takingOver) schedules() bool        { return false }
 func (takingOver) start()                 {}
 func (s takingOver) cancel()              { s.canceled = true }
 func (takingOver) failed([]failed)        {} // failures stay queued until the takeover ends
-func (takingOver) settle()                {}
+func (takingOver) proceed()               {}
 
 func (s takingOver) queueUpdates(from core.ResourceID, updates []TaskUpdate) {
 	s.late = append(s.late, lateStates{from, updates})

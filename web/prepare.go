@@ -25,7 +25,7 @@ func (s *Server) plannedForRestore(ctx context.Context, g *graph.JobGraph) (*gra
 // prepare is change.Prepare for a program that the cluster has stored.
 func (s *Server) prepare(ctx context.Context, r change.Request, g *graph.JobGraph) (*graph.JobGraph, error) {
 	r.Plan = func(from *graph.JobGraph, setting change.Setting) (*graph.JobGraph, error) {
-		return s.planner.Resettle(ctx, from, setting.In(from))
+		return s.planner.Reconfigure(ctx, from, setting.In(from))
 	}
 	next, err := change.Prepare(r, g)
 	if err != nil || next == g {

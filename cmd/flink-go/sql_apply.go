@@ -84,7 +84,7 @@ func (s *sqlClient) apply(ctx context.Context, dir string, f applyFlags) error {
 		return err
 	}
 	for _, step := range steps {
-		if stored.Settled(step.Changes[0]) {
+		if stored.Fulfills(step.Changes[0]) {
 			continue
 		}
 		step.Consent = f.consent

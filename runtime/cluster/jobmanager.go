@@ -308,7 +308,7 @@ func (m *JobManager) join(c *conf.Config, open OpenMember) error {
 	}
 	m.running.Go(func() { m.leadership.follow(m.ctx, m.member) })
 	if !m.inMemory {
-		m.running.Go(m.settleIn)
+		m.running.Go(m.becomeMember)
 	}
 	m.running.Go(func() {
 		select {
@@ -538,26 +538,26 @@ func (m *JobManager) Close(ctx context.Context) error {
 	return m.closed
 }
 
-// handOverTimeout is how long a closing leader tries to transfer leadership.
-const handOverTimeout = 3 * time.Second
+// transferTimeout is how long a closing leader tries to transfer leadership.
+const transferTimeout = 3 * time.Second
 
-func (m *JobManager) handOver(ctx context.Context) {
+func (m *JobManager) transferLeadership(ctx context.Context) {
 	if m.member == nil || !m.plan.replicated || m.ended.Load() {
 		return
 	}
 	if ctl := m.leadership.session(); ctl == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	if err := m.member.ChangeMembers(ctx, &pb.ChangeMembersRequest{Change: &pb.ChangeMembersRequest_Lead{}}); err != nil {
-		m.log.Warn("no other JobManager took over leadership", "error", err)
+		m.log.Warn("no other JobManager became the leader", "error", err)
 	}
 }
 
 func (m *JobManager) close(ctx context.Context) error {
 	var errs []error
-	m.handOver(ctx)
+	m.transferLeadership(ctx)
 	if m.web != nil {
 		errs = append(errs, m.web.Close())
 		m.serving.Wait()

@@ -114,7 +114,7 @@ func (d *Dispatcher) ended(r *jobManagerRunner, result *pb.RegisteredResult, rev
 	if err != nil { // not expected, since this process has just encoded the result
 		d.log.Error("job was not archived", logJob, id, "error", err)
 	} else {
-		d.deleteResults(d.archive.put(a, d.now())) // the archive takes over the runner's reference to the program
+		d.deleteResults(d.archive.put(a, d.now())) // the archive inherits the runner's reference to the program
 		d.expire()
 	}
 	close(r.ended)

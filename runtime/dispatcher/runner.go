@@ -186,7 +186,7 @@ func (d *Dispatcher) follow(r *jobManagerRunner) {
 		return end, nil
 	}, func(end masterEnd, _ error) {
 		switch {
-		case r.master != master: // another JobMaster has taken over
+		case r.master != master: // another JobMaster has replaced it
 		case r.move != nil && !r.at(move.Over):
 			d.movedMasterEnded(r, r.move, end)
 		default:

@@ -138,7 +138,7 @@ func (c *checkpoints) readState(ctx context.Context, found *startState) (err err
 		if core.KindOf(err) == core.NotFound {
 			err = c.whyMissing(ctx, err)
 		}
-	case jobstart.Handover:
+	case jobstart.HandOver:
 		found.meta, err = c.read(ctx, c.plan.Restore)
 	case jobstart.Snapshot:
 		if found.meta, err = c.read(ctx, c.plan.Restore); err == nil {
@@ -190,7 +190,7 @@ func (c *checkpoints) restore(found *startState) error {
 		return c.takeOver(found.kept)
 	case found.meta == nil: // there is no state, or the job was canceled before it could be read
 		return nil
-	case c.plan.From == jobstart.Handover:
+	case c.plan.From == jobstart.HandOver:
 		c.core.StartAt(found.meta.GetCheckpoint() + 1)
 		c.core.Resumed(time.Now(), found.meta.GetCoordinators())
 		return c.m.restoreSources(found.meta.CheckpointMetadata)
@@ -278,7 +278,7 @@ func (c *checkpoints) read(ctx context.Context, restore graph.Restore) (*checkpo
 	}
 	job := *c.m.cfg.Job
 	// A successor restores the job's own checkpoint, so the cluster's default backend is not checked.
-	if c.plan.From != jobstart.Handover {
+	if c.plan.From != jobstart.HandOver {
 		job.Config.StateBackend = cmp.Or(job.Config.StateBackend, c.m.cfg.StateBackend)
 	}
 	if err := checkpoint.Match(meta.CheckpointMetadata, &job, restore.AllowNonRestored); err != nil && !job.Dormant {

@@ -183,7 +183,7 @@ func (t *TaskExecutor) handOver(old *job, master rpc.Address, preparedID string)
 	t.jobMasterGone(old, "its slots were handed over")
 }
 
-// releaseSuccessor lets the job that took over the slots of old offer them, now that the worker of old has exited.
+// releaseSuccessor lets the job that inherited the slots of old offer them, now that the worker of old has exited.
 func (t *TaskExecutor) releaseSuccessor(old *job) {
 	j := old.successor
 	old.successor = nil

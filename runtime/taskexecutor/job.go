@@ -31,7 +31,7 @@ type job struct {
 	worker    *workerEntry // nil before the first SubmitTasks and after its exit
 	workers   int          // number of workers so far
 	prepared  *prepared    // worker for the job's next graph, or nil
-	successor *job         // job that took over the slots and waits for this worker to exit, or nil
+	successor *job         // job that inherited the slots and waits for this worker to exit, or nil
 
 	attempts map[core.ExecutionAttemptID]*attempt
 	// newest is the highest attempt number seen per subtask. Deployments and cancellations may be repeated or

@@ -35,7 +35,7 @@ type WorkerSpec struct {
 	// Registry is the part of the cluster's registry that the job may use, or nil.
 	Registry registry.Registry
 	Secret   []byte // authenticates peers at Listener; keep it out of logs, arguments and environments
-	// Predecessor is the running worker whose tasks this one is to take over, or nil.
+	// Predecessor is the running worker whose tasks this one is to replace, or nil.
 	Predecessor Worker
 }
 

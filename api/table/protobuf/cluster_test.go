@@ -87,7 +87,7 @@ func (c *cluster) apply(text string) string {
 	project.Scripts = []session.Script{{Name: "s", Text: []byte(text)}}
 	steps, err := project.Plan(shipped(c.stored))
 	for _, step := range steps {
-		if err == nil && !c.stored.Settled(step.Changes[0]) {
+		if err == nil && !c.stored.Fulfills(step.Changes[0]) {
 			err = c.change(c.Context(), step)
 		}
 	}

@@ -125,9 +125,9 @@ func (c *Catalog) holds(change Change) bool {
 	}
 }
 
-// Settled reports whether a table has the definition of a change, and there is nothing to wait for. Such a change
+// Fulfills reports whether a table has the definition of a change, and there is nothing to wait for. Such a change
 // needs no request.
-func (c *Catalog) Settled(change Change) bool {
+func (c *Catalog) Fulfills(change Change) bool {
 	t := c.Find(change.Name)
 	return t != nil && change.defines() && t.Run.Edit == nil && c.holds(change)
 }

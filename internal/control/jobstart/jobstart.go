@@ -37,7 +37,7 @@ const (
 	Nothing        Source = iota // the job starts from the beginning
 	Snapshot                     // the checkpoint or savepoint that it was submitted with, in Plan.Restore
 	OwnCheckpoints               // the checkpoints in Plan.Pointers
-	Handover                     // the predecessor's checkpoint, in Plan.Restore
+	HandOver                     // the predecessor's checkpoint, in Plan.Restore
 )
 
 // Plan says how a job starts.
@@ -59,7 +59,7 @@ type Plan struct {
 func For(f Facts) Plan {
 	p := Plan{retryFor: f.Patience, HasRun: f.Predecessor != nil || f.Pointers != nil}
 	if before := f.Predecessor; before != nil {
-		p.From, p.Restore = Handover, graph.Restore{Path: before.Latest, AllowNonRestored: before.DropsState}
+		p.From, p.Restore = HandOver, graph.Restore{Path: before.Latest, AllowNonRestored: before.DropsState}
 		if before.Refilled != "" {
 			p.Restore, p.SharesNothing = graph.Restore{Path: before.Refilled, AllowNonRestored: true}, true
 		}

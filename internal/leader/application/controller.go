@@ -32,8 +32,8 @@ import (
 )
 
 const (
-	pendingPoll, settledPoll = 200 * time.Millisecond, 2 * time.Second
-	maxReason                = 4 << 10
+	pendingPoll, idlePoll = 200 * time.Millisecond, 2 * time.Second
+	maxReason             = 4 << 10
 )
 
 // Config is what a Controller needs. All fields must be set.
@@ -113,13 +113,13 @@ func (c *Controller) Run(ctx context.Context) error {
 		case core.KindOf(err) == core.Unavailable, core.KindOf(err) == core.Fenced: // the job or the leader changes
 		case err != nil:
 			c.show(decision{state: rest.ApplicationFailed, message: err.Error()})
-			pause = settledPoll
+			pause = idlePoll
 		case d.action == submitJob && c.machine.record.Job == core.JobID{} && cause != nil:
 			return cause
 		default:
 			c.show(d)
 			if d.state != rest.ApplicationPending {
-				pause = settledPoll
+				pause = idlePoll
 			}
 			if cause = c.act(ctx, d.action); cause != nil && ctx.Err() == nil {
 				c.machine.failed(time.Now(), errors.New(clip.Text(cause.Error(), maxReason)))

@@ -35,11 +35,11 @@ func (p *Planner) Inherit(ctx context.Context, g *graph.JobGraph, withheld map[s
 	if !outdated {
 		return g, nil
 	}
-	return p.Resettle(ctx, g, settings)
+	return p.Reconfigure(ctx, g, settings)
 }
 
-// Resettle returns the graph that the client of g would have sent with other settings.
-func (p *Planner) Resettle(
+// Reconfigure returns the graph that the client of g would have sent with other settings.
+func (p *Planner) Reconfigure(
 	ctx context.Context, g *graph.JobGraph, settings map[string]string,
 ) (*graph.JobGraph, error) {
 	planned, err := p.Replan(ctx, g.Program, settings)

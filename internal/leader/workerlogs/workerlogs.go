@@ -184,7 +184,7 @@ func (r Reader) readLines(ctx context.Context, l *workerLog, limit, tail int64, 
 	if i := bytes.IndexByte(text, '\n'); skips && i >= 0 {
 		text, l.at.offset = text[i+1:], l.at.offset+int64(i+1)
 	}
-	settled := file == l.rotated || r.Now().Sub(time.UnixMilli(file.GetMtimeMillis())) >= lineTimeout
+	quiet := file == l.rotated || r.Now().Sub(time.UnixMilli(file.GetMtimeMillis())) >= lineTimeout
 	switch whole := bytes.LastIndexByte(text, '\n') + 1; {
 	case whole == len(text):
 	case truncated && whole == 0: // a part of a long line ends before its last, perhaps incomplete character
@@ -193,7 +193,7 @@ func (r Reader) readLines(ctx context.Context, l *workerLog, limit, tail int64, 
 			last--
 		}
 		text = text[:last]
-	case truncated || !settled && !ended():
+	case truncated || !quiet && !ended():
 		text = text[:whole]
 	}
 	l.split(text, file.GetMtimeMillis())

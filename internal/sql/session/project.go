@@ -111,7 +111,7 @@ func (project Project) Plan(stored *catalog.Catalog) (steps []catalog.Request, _
 func requests(stored *catalog.Catalog, changes []catalog.Change) (steps []catalog.Request, err error) {
 	for c := stored.Clone(); len(changes) > 0; {
 		step := catalog.Request{Changes: changes[:1:1]}
-		for n := 1; n <= len(changes) && !stored.Settled(changes[0]); n++ {
+		for n := 1; n <= len(changes) && !stored.Fulfills(changes[0]); n++ {
 			if step, err = c.Plan(changes[:n]...); !errors.As(err, new(catalog.BrokenReader)) {
 				break
 			}

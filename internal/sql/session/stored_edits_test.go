@@ -26,7 +26,7 @@ func (c *cluster) apply(dir string, files ...string) string {
 	}
 	var done []string
 	for _, step := range steps {
-		if c.stored.Settled(step.Changes[0]) {
+		if c.stored.Fulfills(step.Changes[0]) {
 			continue
 		}
 		some, err := c.accept(step)

@@ -187,7 +187,7 @@ func Open(cfg Config) (_ *Node, err error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
-	settle, err := makeDir(cfg.Dir)
+	syncDirs, err := makeDir(cfg.Dir)
 	if err != nil {
 		return nil, core.E("open registry", core.Internal, cfg.Dir, err)
 	}
@@ -213,7 +213,7 @@ func Open(cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	if n.fresh {
-		if err := settle(); err != nil {
+		if err := syncDirs(); err != nil {
 			return nil, core.E("open registry", core.Internal, cfg.Dir, err)
 		}
 	}

@@ -111,7 +111,7 @@ func Seed(cfg Config, state *registry.FSM) (err error) {
 	if _, err := state.Apply(regroup(cfg, state)); err != nil {
 		return err
 	}
-	settle, err := makeDir(cfg.Dir)
+	syncDirs, err := makeDir(cfg.Dir)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func Seed(cfg Config, state *registry.FSM) (err error) {
 	if err := (snapshot{state.Snapshot()}).Persist(sink); err != nil {
 		return err
 	}
-	return errors.Join(n.store.SetUint64([]byte(termKey), seedTerm), settle())
+	return errors.Join(n.store.SetUint64([]byte(termKey), seedTerm), syncDirs())
 }
 
 // regroup returns the command that retires the members in state, and invites the peers of cfg.

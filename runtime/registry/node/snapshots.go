@@ -89,7 +89,7 @@ func (s *trackedSink) Close() error {
 
 // makeDir creates a directory and its parents. The returned function fsyncs them, which makes their entries durable:
 // otherwise a power failure could lose the files created in them.
-func makeDir(dir string) (settle func() error, err error) {
+func makeDir(dir string) (syncDirs func() error, err error) {
 	dir, err = filepath.Abs(dir)
 	if err != nil {
 		return nil, err

@@ -10,13 +10,13 @@ import (
 	"github.com/flink-go/flink-go/graph/operator"
 )
 
-// A job without stages settles its transactions when it fails or is canceled: the tasks of its abortion commit those of
+// A job without stages resolves its transactions when it fails or is canceled: the tasks of its abortion commit those of
 // the latest checkpoint, and abort the job's others. That loses data if a later checkpoint can still be restored, so
 // the job first asks its owner for a Verdict.
 
-// Verdict says whether an ending job may settle its transactions. The zero value allows it.
+// Verdict says whether an ending job may resolve its transactions. The zero value allows it.
 type Verdict struct {
-	// Resumes says that another ExecutionGraph continues the job, and takes over its transactions.
+	// Resumes says that another ExecutionGraph continues the job, and inherits its transactions.
 	Resumes bool
 	// Doubt is why a checkpoint other than the latest might be restored.
 	Doubt error
@@ -27,12 +27,12 @@ type Verdict struct {
 var resumeRemedy = "Resume the job from its latest checkpoint, which commits or aborts each. Aborting them " +
 	fmt.Sprintf(byHand, "ROLLBACK") + " loses the rows of those that the checkpoint has"
 
-func (x *ExecutionGraph) settles(op graph.Operator) bool {
+func (x *ExecutionGraph) resolves(op graph.Operator) bool {
 	return slices.Contains(x.job.Settles, op.ID)
 }
 
-// beginSettling is called when all attempts have ended.
-func (x *ExecutionGraph) beginSettling() {
+// beginResolving is called when all attempts have ended.
+func (x *ExecutionGraph) beginResolving() {
 	a := &x.abort
 	a.begun = true
 	if x.job.Dormant || x.job.RefillOf != (core.JobID{}) { // Their sinks never open.
@@ -41,7 +41,7 @@ func (x *ExecutionGraph) beginSettling() {
 	unfinished := func(t task) bool { return t.current.state != core.ExecutionFinished }
 	for i := range x.vertices {
 		v := &x.vertices[i]
-		if v.wrote && slices.ContainsFunc(v.tasks, unfinished) && slices.ContainsFunc(v.Operators, x.settles) {
+		if v.wrote && slices.ContainsFunc(v.tasks, unfinished) && slices.ContainsFunc(v.Operators, x.resolves) {
 			a.tasks = append(a.tasks, x.aborter(v, [][]byte{[]byte(operator.Settle)}, v.nextAttempt()))
 		}
 	}
