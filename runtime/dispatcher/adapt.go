@@ -217,8 +217,9 @@ func (d *Dispatcher) fitted(r *jobManagerRunner, next *graph.JobGraph, refills b
 	if !d.lacksSlots(r) { // A new leader may not know its slots yet.
 		room = max(room+cluster.Startable, scheduler.SlotsOf(r.job))
 	}
-	if refills {
-		room = d.roomBeside(r) + cluster.Startable
+	if refills { // The filling job keeps its slots while a job that grows reserves more, so growth needs them twice.
+		has := scheduler.SlotsOf(r.job)
+		room = min(d.roomBeside(r)+cluster.Startable, max(has, (has+cluster.Free+cluster.Startable)/2))
 	}
 	if j.adaptivity.Reactive { // what it has is its share, and growing beyond that is the Adapter's decision
 		room = min(room, max(scheduler.SlotsOf(r.job), scheduler.SlotsOf(next)))

@@ -25,6 +25,7 @@ func TestARequestedGraphIsFittedToTheSlots(t *testing.T) {
 		"TaskManagers up to a limit":      {slots.Inventory{Startable: 2}, scheduler.Decision{Room: 4}, false, 6},
 		"TaskManagers without a limit":    {slots.Inventory{Startable: 1 << 30}, scheduler.Decision{Room: 4}, false, 10},
 		"a refill beside the running job": {slots.Inventory{Free: 2}, scheduler.Decision{Room: 6, Spare: 1}, true, 3},
+		"a refill that grows":             {slots.Inventory{Free: 8}, scheduler.Decision{Room: 12}, true, 6},
 	} {
 		d := &Dispatcher{adaptation: adaptation{cluster: c.cluster}}
 		d.cfg.Adaptivity = func(*graph.JobGraph) scheduler.Adaptivity { return scheduler.Adaptivity{Enabled: true} }
