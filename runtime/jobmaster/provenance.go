@@ -50,6 +50,7 @@ func (c *checkpoints) unacknowledged(ctx context.Context, found *startState) (id
 	for _, n := range slices.DeleteFunc(slices.Clone(found.there), func(n int64) bool { return n <= known }) {
 		meta, err := checkpoint.Read(ctx, c.storage, checkpoint.Below(c.folder, checkpointName(n)), c.roots()...)
 		switch {
+		case err == nil && meta.GetCheckpoint() != n: // A refill keeps one of another job in the filling job's folder.
 		case err == nil && meta.GetProvenance().GetFinal() > known:
 			return nil, core.E("read checkpoint", core.Invalid, meta.URL, fmt.Errorf("the registry is older than this "+
 				"checkpoint, and knows none after %d: stop the JobManagers, and run flink-go registry recover", known))

@@ -59,3 +59,37 @@ func TestTakeOverRetractsACheckpointWithoutAPointer(t *testing.T) {
 		}
 	})
 }
+
+func TestTakeOverIgnoresTheJoinedCheckpointOfARefill(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.addTM("a", 1)
+		x, j, configure := c.withJournal(nil)
+		m := c.newJob(configure, "source*1")
+		time.Sleep(15 * time.Second)
+		job, was := c.graph, recovery(j, m)
+		_ = m.Close()
+		joined, err := checkpoint.Read(t.Context(), x.store, m.CheckpointFolder()+"/chk-1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		joined.Checkpoint, joined.Provenance.Final = 9, 8
+		folder, err := x.store.Open(t.Context(), m.CheckpointFolder()+"/chk-1000000000")
+		if err == nil {
+			err = checkpoint.Write(t.Context(), folder, joined.CheckpointMetadata)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		m = c.newJob(func(cfg *Config) {
+			configure(cfg)
+			cfg.Job, cfg.Epoch, cfg.Recover = job, 2, was
+		}, "unused*1")
+		time.Sleep(time.Second)
+		if err := m.Cancel(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if final, err := m.Wait(t.Context()); err != nil || final.Status != core.JobCanceled {
+			t.Errorf("the job was not canceled: %v", err)
+		}
+	})
+}
