@@ -31,7 +31,7 @@ func (c *Coordinator) TakenOver(now time.Time, highest int64, stop bool) []Effec
 	tasks := c.deployed()
 	// keep the predecessor's schedule, as far as the clocks agree
 	if interval := c.cfg.Settings.Interval; l != nil && interval > 0 && len(tasks) > 0 {
-		c.nextPeriodic = time.UnixMilli(min(l.At, now.UnixMilli())).Add(interval)
+		c.nextPeriodic = now.Add(interval - max(now.Sub(time.UnixMilli(l.At)), 0)) // now has the monotonic clock
 	}
 	if final > 0 && len(tasks) > 0 {
 		c.emit(NotifyCompleted{Checkpoint: final, Final: true, Stop: stop, Tasks: tasks})
