@@ -10,8 +10,8 @@ import (
 	"github.com/flink-go/flink-go/graph/operator"
 )
 
-// A job without stages resolves its transactions when it fails or is canceled: the tasks of its abortion commit those of
-// the latest checkpoint, and abort the job's others. That loses data if a later checkpoint can still be restored, so
+// A job without stages resolves its transactions when it fails or is canceled: the tasks of its abortion commit those
+// of the latest checkpoint, and abort the job's others. That loses data if a later checkpoint can still be restored, so
 // the job first asks its owner for a Verdict.
 
 // Verdict says whether an ending job may resolve its transactions. The zero value allows it.

@@ -78,8 +78,8 @@ func (m *JobManager) mayFound() error {
 	return m.machine.MayFound(m.ctx, managed, m.log)
 }
 
-// becomeMember waits until this JobManager is part of a registry. It then notes that, and fetches the binaries of the jobs,
-// so that they survive when the members are replaced one after the other.
+// becomeMember waits until this JobManager is part of a registry. It then notes that, and fetches the binaries of the
+// jobs, so that they survive when the members are replaced one after the other.
 func (m *JobManager) becomeMember() {
 	if leader, err := m.member.Leader(m.ctx, 0); err != nil || leader.GetEpoch() == 0 {
 		return // The JobManager ends.

@@ -69,7 +69,8 @@ type foreignMaster interface {
 }
 
 func TestStepsOfARescaleReachTheJobMaster(t *testing.T) {
-	for foreign, want := range map[bool]string{false: "reserve[], prepare, preload, halt, hand over", true: "hand over"} {
+	calls := map[bool]string{false: "reserve[], prepare, preload, halt, hand over", true: "hand over"}
+	for foreign, want := range calls {
 		synctest.Test(t, func(t *testing.T) {
 			x := newMover(t, func(cfg *Config) {
 				create := cfg.NewJobMaster

@@ -9,8 +9,8 @@ import (
 )
 
 // DrainOutdated lets these jobs, and no others, move off the outdated TaskManagers when there is room. It returns those
-// whose move for that is over, and whether one is in progress. None is repeated, because a failed one may have restarted
-// its job.
+// whose move for that is over, and whether one is in progress. None is repeated, because a failed one may have
+// restarted its job.
 func (d *Dispatcher) DrainOutdated(ctx context.Context, jobs []core.JobID) (over []core.JobID, moving bool, err error) {
 	type progress struct {
 		over   []core.JobID

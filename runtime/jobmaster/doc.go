@@ -12,6 +12,6 @@
 // checkpoint to restore from, deletion.go removes files, and checkpoint_requests.go serves clients.
 //
 // In a move (docs/design/moves.md), seat.go drives the move.Seat. reservation.go, handover.go, preload.go and
-// succession.go do the work of the steps, and legacy.go has what the successor inherits. takeover.go adopts the tasks of
-// a lost JobMaster, and handoff.go takes a checkpoint for a TaskManager that shuts down.
+// succession.go do the work of the steps, and legacy.go has what the successor inherits. takeover.go adopts the tasks
+// of a lost JobMaster, and handoff.go takes a checkpoint for a TaskManager that shuts down.
 package jobmaster

@@ -34,7 +34,9 @@ func (c *checkpoints) startFacts() jobstart.Facts {
 		facts.Pointers = cfg.Recover.Pointers
 	}
 	if seat.Origin == move.HandedOver {
-		facts.Predecessor = &jobstart.Predecessor{DropsState: c.dropsState(), Refilled: seat.Terms.Joined, Trial: seat.Tried}
+		facts.Predecessor = &jobstart.Predecessor{
+			DropsState: c.dropsState(), Refilled: seat.Terms.Joined, Trial: seat.Tried,
+		}
 		if latest := c.core.Latest(); latest != nil {
 			facts.Predecessor.Latest = latest.Folder
 		}

@@ -65,7 +65,7 @@ func (m *JobMaster) Halt(ctx context.Context, id string) (o scheduler.Checkpoint
 		if err := m.suspendable(op); err != nil {
 			return struct{}{}, err
 		}
-		if m.checkpoints.readers > 0 && m.seat.Next().Upgrade { // It is unknown whether the next workers can read layers.
+		if m.checkpoints.readers > 0 && m.seat.Next().Upgrade { // The next workers may be unable to read layers.
 			m.checkpoints.core.Preloading(false)
 		}
 		request := checkpoint.Request{ID: haltTrigger(id), Kind: checkpoint.Periodic, Halt: true}

@@ -8,8 +8,8 @@
 //     and deadlines. move.go says what follows when a step succeeds, fails or is overdue, and inspect.go chooses the
 //     checkpoint to resume from.
 //   - A Seat belongs to each JobMaster. It knows how that came by the job, whether its graph is on Trial, and whether
-//     the end of its tasks is the end of the job. Only it knows when a checkpoint of the new graph begins to count, after
-//     which there is no way back.
+//     the end of its tasks is the end of the job. Only it knows when a checkpoint of the new graph begins to count,
+//     after which there is no way back.
 //
 // The scripts in testdata tell whole stories.
 package move

@@ -200,7 +200,8 @@ func (s *Seat) Abandon(id string) SeatEffect {
 // Abandoned tells whether the workers of a move were stopped again.
 func (s *Seat) Abandoned(id string) bool { return s.abandoned == id }
 
-// Interrupt takes the Move's effect of that name, which reaches the old JobMaster in Halting and the new one in OnTrial.
+// Interrupt takes the Move's effect of that name, which reaches the old JobMaster in Halting and the new one in
+// OnTrial.
 func (s *Seat) Interrupt(id string, cause error) SeatEffect {
 	if s.OnTrial() {
 		return FailTrial{cause}

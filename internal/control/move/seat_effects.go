@@ -1,6 +1,7 @@
 package move
 
-// SeatEffect is what the owner of a Seat must do after an event: one of the types of this file, or nothing if it is nil.
+// SeatEffect is what the owner of a Seat must do after an event: one of the types of this file, or nothing if it is
+// nil.
 type SeatEffect interface{ seatEffect() }
 
 // Establish tells the Dispatcher that the graph is Established, which ends the step OnTrial. It comes at most once.

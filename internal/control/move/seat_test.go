@@ -40,7 +40,8 @@ func (s *script) seatEvent(line, verb string, a arguments) {
 		seat.Finished(a.has("halted"))
 		answers = []string{describeEnd(seat, core.JobFinished)}
 	case "canceled":
-		answers = []string{describeEnd(seat, core.JobCanceled), fmt.Sprint("grace ", seat.CancelGrace(core.JobCancelling))}
+		grace := seat.CancelGrace(core.JobCancelling)
+		answers = []string{describeEnd(seat, core.JobCanceled), fmt.Sprint("grace ", grace)}
 	case "failed":
 		answers = []string{describeEnd(seat, core.JobFailed), fmt.Sprint("grace ", seat.CancelGrace(core.JobFailing))}
 	case "successor":

@@ -2,8 +2,8 @@
 //
 // JobManagers and TaskManagers have a revision. Those TaskManagers whose revision is not the leader's are outdated. A
 // new TaskManager reports that it is ready only when the rollout of its revision is complete, so Kubernetes keeps the
-// outdated ones until then. Meanwhile the outdated ones are drained. This package only says when that begins and when it
-// is complete; scheduler.Adapter moves the jobs, as in any drain. See docs/design/moves.md.
+// outdated ones until then. Meanwhile the outdated ones are drained. This package only says when that begins and when
+// it is complete; scheduler.Adapter moves the jobs, as in any drain. See docs/design/moves.md.
 //
 // decide.go is pure. Run belongs to one goroutine of a leader session, and any goroutine may call the other functions.
 package rollout

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// clocks makes the wall clocks of JobManagers and TaskManagers differ and jump; see simtest.Clock. It has its own random
-// numbers, so a run that ignores the wall clock takes the same steps with and without it.
+// clocks makes the wall clocks of JobManagers and TaskManagers differ and jump; see simtest.Clock. It has its own
+// random numbers, so a run that ignores the wall clock takes the same steps with and without it.
 type clocks struct {
 	rng   *rand.Rand
 	nodes []*Node

@@ -42,7 +42,7 @@ type Plan struct {
 	Outage              Outage    // of the registry
 
 	Revision     string                              // cluster.revision of the first processes; see Rollout
-	ClockJumps   int                                 // the wall clock of a process jumps; unless it is 0, all clocks also differ from the start
+	ClockJumps   int                                 // a wall clock jumps; unless it is 0, they also differ
 	AdaptivityOf map[core.JobID]scheduler.Adaptivity // replaces Adaptivity for single jobs
 	MoveTimeout  time.Duration                       // of slot requests and the steps of a move; 0: minutes
 	ClientPause  time.Duration                       // between two looks at an operation; 0: 2 ms

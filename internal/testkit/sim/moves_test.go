@@ -38,7 +38,8 @@ func newMoves(seed uint64, counts *moveCounts) *moves {
 	jobs := 1 + rng.IntN(2)
 	for i := range jobs {
 		j := &logJob{id: core.JobID{15: byte(i + 1)}, parallelism: 1 + rng.IntN(3-jobs), interval: ms(rng, 500, 1500)}
-		j.ledger = &exactLedger{keys: 1 + rng.IntN(8), partitions: []int{10 + rng.IntN(40), 10 + rng.IntN(40)}, second: 2}
+		j.ledger = &exactLedger{keys: 1 + rng.IntN(8), second: 2}
+		j.ledger.partitions = []int{10 + rng.IntN(40), 10 + rng.IntN(40)}
 		if rng.IntN(3) > 0 {
 			j.adaptivity = scheduler.Adaptivity{Enabled: true, Reactive: rng.IntN(2) == 0, Cooldown: ms(rng, 100, 300)}
 			j.parallelism += rng.IntN(2)
@@ -53,7 +54,8 @@ func newMoves(seed uint64, counts *moveCounts) *moves {
 	}
 	if what >= 2 {
 		started := 2 - rng.IntN(5)/4 // Sometimes there is no room for all.
-		m.rollout = Rollout{Revision: "b", TaskManagers: started, LeaderAfter: rng.IntN(started + 1), Pause: ms(rng, 1, 600)}
+		m.rollout = Rollout{Revision: "b", TaskManagers: started, LeaderAfter: rng.IntN(started + 1)}
+		m.rollout.Pause = ms(rng, 1, 600)
 	}
 	disk := DiskPlan{Slowest: ms(rng, 1, 60)}
 	if !m.calm {

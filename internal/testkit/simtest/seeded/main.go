@@ -50,7 +50,8 @@ func retake(now int64) uint32 {
 	{"time/sleep.go", "func AfterFunc(d Duration, f func()) *Timer {", afterFunc},
 }
 
-// wallClock adds a monotonic reading, which a bubble otherwise omits. Durations then ignore jumps, as in a real process.
+// wallClock adds a monotonic reading, which a bubble otherwise omits. Durations then ignore jumps, as in a real
+// process.
 const wallClock = `func time_runtimeNow() (sec int64, nsec int32, mono int64) {
 	if gp := getg(); gp.bubble != nil && gp.wallOffset != nil {
 		wall := gp.bubble.now + *gp.wallOffset
