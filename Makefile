@@ -127,8 +127,9 @@ SIMULATE = $(CURDIR)/.cache/sim.test -test.v -test.timeout 2h -test.run '^($(SCE
 
 sim: ## Simulated clusters with 10,000 seeds, in two processes (SEEDS=n from FIRST, SEED=n for one)
 	@mkdir -p .cache
+	go test $(SEEDED) ./internal/testkit/simtest
 	go test $(SEEDED) -c -o .cache/sim.test ./internal/testkit/sim
-	cd internal/testkit/sim && $(CURDIR)/.cache/sim.test -test.run '^(TestSeedsRepeat|TestClocksJumpAndDiffer)$$'
+	cd internal/testkit/sim && $(CURDIR)/.cache/sim.test -test.run '^TestSeedsRepeat$$'
 	@cd internal/testkit/sim; if [ -n "$(SEED)" ]; then $(SIMULATE) -seed $(or $(SEED),0); exit; fi; \
 	n=$$((($(or $(SEEDS),10000) + 1) / 2)); failed=0; \
 	$(SIMULATE) -seeds $$n -first $(or $(FIRST),1) & \

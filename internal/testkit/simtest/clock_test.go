@@ -1,18 +1,16 @@
-package sim
+package simtest
 
 import (
 	"testing"
 	"time"
-
-	"github.com/flink-go/flink-go/internal/testkit/simtest"
 )
 
 func TestClocksJumpAndDiffer(t *testing.T) {
-	if !simtest.Seeded {
+	if !Seeded {
 		t.Skip("make sim runs this test with the seeded runtime")
 	}
-	simtest.Run(t, 1, func(t *testing.T) {
-		var clock simtest.Clock
+	Run(t, 1, func(t *testing.T) {
+		var clock Clock
 		seen := make(chan time.Time)
 		restore := clock.Use()
 		began := time.Now()
