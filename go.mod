@@ -2,8 +2,8 @@ module github.com/flink-go/flink-go
 
 go 1.26.0
 
-// The pattern ./... leaves out this package, so that it does not compile Google's cloud SDK. Programs can import it, and
-// lint, the type and API checks and the tests with servers name it.
+// The pattern ./... leaves out this package, so that it does not compile Google's cloud SDK. Programs can import it,
+// and lint, the type and API checks and the tests with servers name it.
 ignore ./runtime/checkpoint/storage/gs
 
 require (
@@ -176,6 +176,7 @@ require (
 	github.com/jackc/pgio v1.0.0 // indirect
 	github.com/jackc/pgpassfile v1.0.0 // indirect
 	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761 // indirect
+	github.com/jackc/puddle/v2 v2.2.3 // indirect
 	github.com/jcmturner/aescts/v2 v2.0.0 // indirect
 	github.com/jcmturner/dnsutils/v2 v2.0.0 // indirect
 	github.com/jcmturner/gofork v1.7.6 // indirect

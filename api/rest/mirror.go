@@ -24,7 +24,7 @@ type MirroredTable struct {
 	RowsWritten  int64 `json:"rows-written"` // since the job last started, with deletions
 	// Lag is the time in milliseconds since the oldest change that the target may lack.
 	Lag int64 `json:"lag"`
-	// Error is the last one, which may be over. ErrorTime is in milliseconds since 1970.
+	// Error stays until the table has recovered. ErrorTime is in milliseconds since 1970.
 	Error     string `json:"error,omitempty"`
 	ErrorTime int64  `json:"error-time,omitempty"`
 	// Note says why the table is read again, or in what it is meant to differ from its source.

@@ -480,7 +480,7 @@ func TestMirrorIntoKafka(t *testing.T) {
 			"properties.bootstrap.servers="+address, "format=debezium-json", "scan.startup.mode=earliest-offset",
 			"scan.bounded.mode=latest-offset")+"SELECT * FROM t")
 		lacks := func(row string) bool { return !slices.Contains(rows, row) }
-		if slices.ContainsFunc([]string{"-D 1,a,null", "+I 2,x,7", "+I 3,c,7"}, lacks) {
+		if slices.ContainsFunc([]string{"-D 1,a,null", "-U 2,b,null", "+U 2,x,7", "+U 3,c,7"}, lacks) {
 			return errors.Join(err, fmt.Errorf("the topic has %q", rows))
 		}
 		return nil

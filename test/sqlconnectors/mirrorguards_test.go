@@ -194,3 +194,17 @@ func TestMirrorFailsKeysThatCollideInMySQL(t *testing.T) {
 	m.await(target.Name+".cased", isLive)
 	target.Want("SELECT * FROM cased ORDER BY id", "A; a")
 }
+
+// More keys differ than a verification shows, and the one that collides sorts after them.
+func TestMirrorFailsPaddedKeysThatBeginToCollide(t *testing.T) {
+	server := mysqltest.Shared(t, mysqltest.Versions()[0])
+	db := newDatabase(t, `CREATE TABLE t (id text PRIMARY KEY, n int);
+		INSERT INTO t SELECT i, 1 FROM generate_series(100, 300) i`)
+	target := server.Database(t, `CREATE TABLE t (id VARCHAR(9) PRIMARY KEY, n INT) COLLATE utf8mb4_bin;
+		CREATE TRIGGER i BEFORE INSERT ON t FOR EACH ROW SET NEW.n = 0;
+		CREATE TRIGGER u BEFORE UPDATE ON t FOR EACH ROW SET NEW.n = 0`)
+	m := startMirror(t, db.mirrored("t"), intoMySQL(server), routeTo(target.Name+".t"))
+	m.await(target.Name+".t", isLive, "keys can collide")
+	db.query("INSERT INTO t VALUES ('300 ', 1)")
+	m.await(target.Name+".t", hasFailed, "takes id = 300")
+}

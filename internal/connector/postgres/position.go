@@ -9,11 +9,12 @@ import (
 
 const (
 	// OrRefill follows the advice to start without state.
-	OrRefill  = " (a SQL job can be repaired with flink-go upgrade --refill, and a materialized table with REFRESH)"
-	startOver = "restore a later checkpoint, or start without state and with an empty target for a new snapshot" +
-		OrRefill
+	OrRefill   = " (a SQL job can be repaired with flink-go upgrade --refill, and a materialized table with REFRESH)"
+	startAnew  = "start without state"
+	startEmpty = startAnew + " and with an empty target"
+	startOver  = "restore a later checkpoint, or " + startEmpty + " for a new snapshot" + OrRefill
 	// dropSlot is the remedy for a fault in the log, which a job without state would read from the slot again.
-	dropSlot = "drop the slot and start without state and with an empty target" + OrRefill
+	dropSlot = "drop the slot and " + startEmpty + OrRefill
 )
 
 // position is the state of a change source, stored as JSON. The zero value is that of a source that has not begun.
@@ -88,7 +89,7 @@ func (p position) onServer(server identity) (position, error) {
 		switch end := server.history.end(p.Timeline.ID); {
 		case p.Needed > end:
 			return p, refusal("a failover or recovery has lost the WAL after %s, but the job has read changes up to %s: "+
-				"start without state and with an empty target, and set synchronized_standby_slots", end, p.Needed)
+				"%s, and set synchronized_standby_slots", end, p.Needed, startEmpty)
 		case p.LSN > end:
 			p.LSN, p.Done = end, 0
 		}

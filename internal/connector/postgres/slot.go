@@ -240,8 +240,7 @@ func (c *capture) slotPosition(ctx context.Context, conn *pgx.Conn) (lsn pglogre
 		return 0, refusal("slot %s belongs to another database or output plugin: choose another %s", slot,
 			c.config.wording("name", "'slot.name'"))
 	case lost:
-		return 0, refusal("slot %s has lost its WAL (max_slot_wal_keep_size): drop it and start without state%s",
-			slot, OrRefill)
+		return 0, refusal("slot %s has lost its WAL (max_slot_wal_keep_size): drop it and %s", slot, startAnew+OrRefill)
 	case c.at.LSN != 0 && lsn > c.at.LSN:
 		return 0, refusal("slot %s is at %s, ahead of the state at %s, so the changes between are lost: %s",
 			slot, lsn, c.at.LSN, startOver)

@@ -26,15 +26,30 @@ type wholeFeed struct {
 	event dblog.Event
 }
 
+func newWholeConfig(r Relation, slot string, options []ChangesOption) (*config, error) {
+	c := newRelationConfig(r, options)
+	c.setSlot(slot)
+	if c.faults != nil {
+		return nil, refusal("%s", c.faults[0])
+	}
+	c.tables, c.record = nil, nil
+	return c, nil
+}
+
+// forMirror corrects the advice of an error. A mirror needs no empty target, which may have the only copy of some rows.
+func forMirror(err error) error {
+	return dblog.Reword(err, startOver, dblog.StartOver, startEmpty, dblog.StartOver, startAnew, dblog.StartOver,
+		OrRefill, "")
+}
+
 // FollowWhole follows the selected tables of a database through one slot. It adds them to its publication.
 func FollowWhole(
 	rt *stream.RuntimeContext, r Relation, slot string, start dblog.Start, options ...ChangesOption,
 ) (dblog.Feed, error) {
-	c := newRelationConfig(r, options)
-	if c.setSlot(slot); c.faults != nil {
-		return nil, refusal("%s", c.faults[0])
+	c, err := newWholeConfig(r, slot, options)
+	if err != nil {
+		return nil, err
 	}
-	c.tables, c.record = nil, nil
 	w := &whole{
 		selects: start.Selects, tables: map[dblog.Name]*followed{}, byOID: map[uint32]*followed{},
 		layouts: map[uint32]*pglogrepl.RelationMessage{},
@@ -49,7 +64,6 @@ func FollowWhole(
 		}
 	}
 	if start.Position != nil {
-		var err error
 		if w.at, err = parsePosition(start.Position); err != nil {
 			return nil, err
 		}
@@ -93,13 +107,8 @@ func (w *whole) prepareSlot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p, err := readPublication(ctx, conn, w.publication, nil)
-	switch {
-	case err != nil || p != nil:
-	case lsn != 0 || w.config.keepPublication:
-		err = refusal("publication %s does not exist, and must be older than slot %s: name the slot's publication %s, or "+
-			"drop the slot and start without state", w.publication, w.slot, w.config.publicationOption())
-	default:
+	isMissing, err := w.needsPublication(ctx, conn, lsn != 0)
+	if err == nil && isMissing {
 		statement := "CREATE PUBLICATION " + pgx.Identifier{w.publication}.Sanitize() + " WITH (publish_via_partition_root"
 		if serverVersion(conn) >= generatedColumnsVersion {
 			statement += ", publish_generated_columns = stored"
@@ -117,7 +126,7 @@ func (w *whole) prepareSlot(ctx context.Context) error {
 
 func (f *wholeFeed) Read(wait bool, each func(*dblog.Event)) (bool, error) {
 	if !f.take(wait) {
-		return false, cmp.Or(f.err, context.Canceled)
+		return false, forMirror(cmp.Or(f.err, context.Canceled))
 	}
 	for i := range f.batch {
 		r := &f.batch[i]
@@ -142,7 +151,7 @@ func (f *wholeFeed) Confirm(stored json.RawMessage) {
 
 // Scan first waits for the transactions that write to the table. The log may have one before queries see it, and it
 // lacks what one has written before the table was published.
-func (f *wholeFeed) Scan(ctx context.Context, t *dblog.Definition, each func([][]byte) error) error {
+func (f *wholeFeed) Scan(ctx context.Context, t *dblog.Definition, _ [][][]byte, each func([][]byte) error) error {
 	const writersQuery = `SELECT array(SELECT virtualtransaction FROM pg_locks WHERE granted
 		AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
 		AND relation = ANY ($1::regclass::oid || array(SELECT relid::oid FROM pg_partition_tree($1::regclass)))

@@ -180,26 +180,6 @@ func (l *listed) described() *dblog.Definition {
 	return &t
 }
 
-// ListWhole describes the tables that FollowWhole would follow. It changes nothing.
-func ListWhole(ctx context.Context, r Relation, selects func(dblog.Name) bool) (all []*dblog.Definition, err error) {
-	c := newRelationConfig[ChangesOption](r, nil)
-	c.record = nil
-	conn, err := c.connect(ctx, tableApplication)
-	if err != nil {
-		return nil, c.failed(err)
-	}
-	defer closeConn(ctx, conn)
-	var tables []*listed
-	if err = (&capture{config: new(config)}).describeTables(ctx, conn); err == nil {
-		tables, err = c.listTables(ctx, conn, selects, 0)
-	}
-	for i := 0; i < len(tables) && err == nil; i++ {
-		err = c.describeListed(ctx, conn, tables[i])
-		all = append(all, tables[i].described())
-	}
-	return all, c.failed(err)
-}
-
 // Exec runs statements, and returns the first row of the last one, if there is any.
 func (c Target) Exec(ctx context.Context, sql string) (row [][]byte, err error) {
 	conn, err := c.connect(ctx, tableApplication)

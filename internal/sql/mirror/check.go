@@ -44,13 +44,7 @@ func (p *Pipeline) Check(ctx context.Context) (all []Checked, warnings []string,
 		checkRule("transform", i, t.from)
 	}
 	warnings = append(warnings, p.tableWarnings(tables)...)
-	names, sources := map[string][]string{}, map[string][]*dblog.Definition{}
-	for _, t := range tables {
-		for _, name := range p.targetsOf(t.Name) {
-			id := strings.Join(name, ".")
-			names[id], sources[id] = name, append(sources[id], t)
-		}
-	}
+	names, sources := p.byTarget(tables)
 	for _, id := range slices.Sorted(maps.Keys(names)) {
 		c := Checked{Target: id}
 		for _, t := range sources[id] {
@@ -68,12 +62,24 @@ func (p *Pipeline) Check(ctx context.Context) (all []Checked, warnings []string,
 	return all, warnings, nil
 }
 
+// byTarget returns the parts of the name and the sources of each target.
+func (p *Pipeline) byTarget(tables []*dblog.Definition) (map[string][]string, map[string][]*dblog.Definition) {
+	names, sources := map[string][]string{}, map[string][]*dblog.Definition{}
+	for _, t := range tables {
+		for _, name := range p.targetsOf(t.Name) {
+			id := strings.Join(name, ".")
+			names[id], sources[id] = name, append(sources[id], t)
+		}
+	}
+	return names, sources
+}
+
 func (p *Pipeline) inspect(ctx context.Context, n *plan, c *Checked) error {
 	want := n.table
 	for _, column := range want.Columns {
 		c.Columns = append(c.Columns, column.Name+" "+column.Type.WithNotNull(false).String())
 	}
-	c.Key = want.PrimaryKey
+	c.Key, c.Warning = want.PrimaryKey, joinNotes(p.hazardsOf(n, false)...)
 	keepsRows := false
 	opened, err := connect.Open(want)
 	if table, ok := opened.(mirrortable.Table); ok && err == nil {
@@ -84,6 +90,7 @@ func (p *Pipeline) inspect(ctx context.Context, n *plan, c *Checked) error {
 			}
 			return err
 		}
+		c.Warning = joinNotes(p.hazardsOf(n, p.shapeOf(n, stored).foldsKeys)...)
 		steps, err := p.steps(stored, key, want, history{})
 		if err == nil && !p.replacesRows {
 			if keepsRows, err = checkOwner(ctx, table, n); err != nil && !errors.Is(err, errForeign) {
@@ -97,9 +104,11 @@ func (p *Pipeline) inspect(ctx context.Context, n *plan, c *Checked) error {
 			c.Actions = append(c.Actions, s.String())
 		}
 	}
-	if _, c.Warning, err = layoutOf(ctx, want, ""); err != nil {
+	_, hazard, err := layoutOf(ctx, want, "")
+	if err != nil {
 		return err
 	}
+	c.Warning = joinNotes(c.Warning, hazard)
 	hasRows, err := connect.HasRows(ctx, want)
 	if hasRows && p.target.IsLog && !p.replacesRows {
 		c.Actions = append(c.Actions, "wait for flink-go mirror resync, unless it has written these records")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flink-go/flink-go/internal/engine/spill"
 	"github.com/flink-go/flink-go/internal/sql/expr"
+	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
@@ -42,6 +43,16 @@ func (n *plan) mayCollide() bool {
 		seen[string(packed)] = true
 	}
 	return false
+}
+
+// mayFold reports whether a column of the target may take different values of a type for equal, or round them.
+func (p *Pipeline) mayFold(stored, t types.Type) bool {
+	if stored.IsText() {
+		origin := stored.Source().Type
+		return strings.HasPrefix(origin, types.CollatedOrigin) || origin == "citext"
+	}
+	failsInstead := t.IsInteger() && !stored.IsFloat() || stored.Kind == types.Varbinary
+	return !failsInstead && !p.holds(stored, t)
 }
 
 // checkCollisions refuses two rows of the sources with one key. The scans also see a row twice if it moves to another
@@ -78,12 +89,15 @@ func (c *comparison) confirmCollision(key []byte) error {
 	if err != nil || hasLeft {
 		return err
 	}
-	remedy := "choose primary-keys that tell them apart"
-	if len(c.inputs) > 1 {
-		remedy = "add __schema_name__ and __table_name__ to the projection and the primary-keys of a transform"
-	}
 	return fmt.Errorf("%w, because several rows of the source have %s: change all but one, or %s, and drop the table "+
-		"in the target", errCollision, c.shape.showKey(string(key)), remedy)
+		"in the target", errCollision, c.shape.showKey(string(key)), collisionRemedy(c.inputs))
+}
+
+func collisionRemedy(inputs []*input) string {
+	if len(inputs) > 1 {
+		return "add __schema_name__ and __table_name__ to the projection and the primary-keys of a transform"
+	}
+	return "choose primary-keys that include the key of the source"
 }
 
 // checkStoredKeys reads back a table that has just got all rows, if the target may take different keys for one.
@@ -92,12 +106,9 @@ func (r *run) checkStoredKeys(covered int64) error {
 	if errors.Is(err, errOvertaken) || r.wanted.Load() != covered {
 		return nil
 	}
-	for _, difference := range c.result.Keys {
-		key, isMissing := strings.CutPrefix(difference, "missing ")
-		if isMissing {
-			return fmt.Errorf("%w, because the target takes %s for another key: give its key a binary collation, or drop "+
-				"the table there", errCollision, key)
-		}
+	if c.missingKey != "" {
+		return fmt.Errorf("%w, because the target takes %s for another key: %s", errCollision,
+			c.shape.showKey(c.missingKey), collationRemedy)
 	}
 	return err
 }

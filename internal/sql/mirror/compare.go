@@ -17,8 +17,9 @@ import (
 // differences are real, once the log has passed the end of the scans.
 
 const (
-	keyRanges = 4096 // of the hashes of keys, each with a checksum
-	shownKeys = 100
+	keyRanges  = 4096 // of the hashes of keys, each with a checksum
+	shownKeys  = 100
+	batchBytes = 1 << 20
 )
 
 // The kinds of the sorted rows. For one key, those of the target come first and in their order.
@@ -27,6 +28,7 @@ const (
 	storedInexactly
 	removed // from a log
 	sourced
+	logged // see heldChanges; a deletion has no values
 )
 
 // purpose is that of a comparison.
@@ -49,11 +51,18 @@ type comparison struct {
 	ranges        []keyRange // nil: all are sorted
 	expectsMany   bool       // differences
 	isMarked      bool       // the log has passed its scans
+	turn          *turn
+	covers        int64      // the value of wanted at its start
+	holds         bool       // the changes of the log
+	only          *suspects  // nil: it concerns all rows
+	keys          [][][]byte // that it reads of the source; nil: all
 
 	result     rest.Verification
 	targetRows int64
-	kept       *archive // nil if it was overtaken
-	rowsRead   int64    // in the last scan of the source
+	kept       *archive   // nil if it was overtaken
+	rowsRead   int64      // in the last scan of the source
+	missingKey string     // the first that the target lacks, packed
+	deleted    [][][]byte // for findings
 }
 
 // keyRange has the source's checksum and count less the target's, and the target's own count.
@@ -64,9 +73,14 @@ type keyRange struct {
 
 func (r keyRange) differs() bool { return r.sum != 0 || r.moreRows != 0 }
 
-// compare returns when readers see what it has written. covers is the value of wanted at its start.
+// compare reads all rows.
 func (r *run) compare(p purpose, covers int64) (*comparison, error) {
-	c, mayBeEmpty := &comparison{run: r, purpose: p, kept: new(archive)}, false
+	return r.compareOnly(nil, p, covers)
+}
+
+// compareOnly returns when readers see what it has written.
+func (r *run) compareOnly(only *suspects, p purpose, covers int64) (*comparison, error) {
+	c, mayBeEmpty := &comparison{run: r, purpose: p, covers: covers, only: only, kept: new(archive)}, false
 	r.hurries.Store(true)
 	defer r.hurries.Store(false)
 	err := r.do(func() error {
@@ -80,15 +94,19 @@ func (r *run) compare(p purpose, covers int64) (*comparison, error) {
 	if err != nil {
 		return c, err
 	}
-	outcome := r.limited(r.m.scans, func() error { return c.readBoth(mayBeEmpty) })
+	outcome := r.limited(r.m.scans, func(own *turn) error {
+		c.turn = own
+		return c.readBoth(mayBeEmpty)
+	})
 	var written *commit
 	err = r.do(func() error {
 		r.memory.Close()
 		r.touched, r.memory = nil, nil
-		if outcome == nil {
-			written = c.finish(covers)
+		if outcome != nil {
+			return nil
 		}
-		return nil
+		written = c.finish()
+		return c.releaseHeld()
 	})
 	if err = cmp.Or(outcome, err); err != nil || written == nil {
 		return c, err
@@ -102,6 +120,10 @@ func (c *comparison) readBoth(mayBeEmpty bool) error {
 		c.shape, c.inputs, c.knownRemovals, earlier = c.run.shape, c.plan.inputs, c.removals, cmp.Or(c.open, c.last)
 		c.touched = map[uint64]bool{}
 		c.memory = memory.Track(c.ctx, "keys that change while a table is compared", memory.MoreMemory)
+		c.holdChanges()
+		if c.only != nil {
+			return nil
+		}
 		c.expectsMany = c.uncounted.Swap(false) || c.purpose == toSynchronize
 		if c.purpose != toVerify {
 			c.unsearched.Store(false)
@@ -114,7 +136,7 @@ func (c *comparison) readBoth(mayBeEmpty bool) error {
 	}
 	hasRows := true
 	if err == nil && mayBeEmpty {
-		err = c.watched(c.m.scans, func(func()) (err error) {
+		err = c.watched(c.turn, func(func()) (err error) {
 			hasRows, err = connect.HasRows(c.ctx, c.shape.table)
 			return err
 		})
@@ -125,6 +147,9 @@ func (c *comparison) readBoth(mayBeEmpty bool) error {
 	account := c.m.op.Memory.Open(c.ctx, func(int64) {})
 	defer func() { _ = account.Close() }() // Its files have no names.
 	c.accepts.Store(true)
+	if c.only != nil {
+		return c.compareSuspects(spill.NewSorter(account))
+	}
 	if hasRows {
 		return c.findDifferences(spill.NewSorter(account))
 	}
@@ -132,8 +157,8 @@ func (c *comparison) readBoth(mayBeEmpty bool) error {
 }
 
 // finish runs on the goroutine of work. It returns the commit with the last rows that were written, or nil.
-func (c *comparison) finish(covers int64) *commit {
-	c.synced = covers
+func (c *comparison) finish() *commit {
+	c.synced = c.covers
 	c.result.Repaired, c.result.TargetRows = c.purpose == toRepair, new(c.targetRows)
 	c.result.SkippedColumns = c.shape.skipped
 	if c.kept != nil {
@@ -144,18 +169,24 @@ func (c *comparison) finish(covers int64) *commit {
 			c.result.Kept = c.kept.Rows
 		}
 	}
-	if c.kept != nil && len(c.revived) == maxRevived { // The archive no longer has them.
+	if c.kept != nil && c.only == nil && len(c.revived) == maxRevived { // The archive no longer has them.
 		clear(c.revived)
 	}
 	if c.purpose != toSynchronize && (c.purpose != toRepair || c.result.Differ == 0) {
 		return nil
 	}
 	c.begin()
+	if c.only != nil {
+		c.only.publish(c.deleted)
+	}
 	return c.open
 }
 
 // copyRows fills an empty table.
 func (c *comparison) copyRows(keys *spill.Sorter) error {
+	if c.holds {
+		return c.compareSource(copying, keys)
+	}
 	var key []byte
 	err := c.scanSource(copying, func(b *vector.Batch) error {
 		for row := 0; row < b.Len && c.shape.mayCollide; row++ {
@@ -182,18 +213,17 @@ func (c *comparison) awaitLog() error {
 }
 
 func (c *comparison) showProgress(change func(*rest.MirroredTable)) {
-	if c.purpose != toReview {
+	if c.purpose != toReview && c.only == nil {
 		c.report(change)
 	}
 }
 
 // scanSource lends the rows as the target should have them.
 func (c *comparison) scanSource(phase string, each func(*vector.Batch) error) error {
-	return c.watched(c.m.scans, func(moved func()) error { return c.readSource(phase, moved, each) })
+	return c.watched(c.turn, func(moved func()) error { return c.readSource(phase, moved, each) })
 }
 
 func (c *comparison) readSource(phase string, moved func(), each func(*vector.Batch) error) error {
-	const batchBytes = 1 << 20
 	var read, passed, expected int64
 	for _, in := range c.inputs {
 		expected += in.Rows
@@ -216,7 +246,7 @@ func (c *comparison) readSource(phase string, moved func(), each func(*vector.Ba
 				return each(b)
 			})
 		}
-		err = c.m.feed.Scan(c.ctx, in.Definition, func(values [][]byte) error {
+		err = c.m.feed.Scan(c.ctx, in.Definition, c.keys, func(values [][]byte) error {
 			for i, v := range values {
 				if own[i] = nil; v != nil {
 					text, size = append(text, v...), size+len(v)
@@ -242,7 +272,7 @@ func (c *comparison) readSource(phase string, moved func(), each func(*vector.Ba
 
 func (c *comparison) scanTarget(each func(*vector.Batch) error) error {
 	c.showProgress(func(s *rest.MirroredTable) { s.Phase, s.RowsRead = comparing, 0 })
-	return c.watched(c.m.scans, func(moved func()) error {
+	return c.watched(c.turn, func(moved func()) error {
 		return c.readTarget(func(b *vector.Batch) error {
 			moved()
 			return each(b)

@@ -14,8 +14,6 @@ import (
 // These warnings say where a file means something else than in Flink CDC.
 
 const (
-	upsertsWarning = "the records in debezium-json are upserts by key: an update has the op c and no old row, so a " +
-		"reader that takes them for a changelog counts the row twice: keep only the last record of each key"
 	shadowedWarning = "rule %d in transform does not apply to %s, because only the first that matches does, which is " +
 		"rule %d: join their filters with OR"
 	instantsWarning = "table %s fails if %s has a time outside of %s, which the target's type cannot hold: to store " +
@@ -24,9 +22,6 @@ const (
 
 // deviations returns the warnings that need no server.
 func (p *Pipeline) deviations() (all []string) {
-	if p.target != nil && p.target.IsLog {
-		all = append(all, upsertsWarning)
-	}
 	for i, t := range p.transforms {
 		first := p.firstCovering(t)
 		if first < i {

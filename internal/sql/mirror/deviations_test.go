@@ -19,8 +19,6 @@ func TestDeviationsFromFlinkCDCAreReported(t *testing.T) {
 		rule("filter: a}, {source-table: app.t"):         "rule 2 in transform does not apply to any table",
 		rule(`filter: a}, {source-table: 'app.\.*'`):     "rule 2 in transform does not apply to app.t",
 		rule(`projection: a}, {source-table: 'app.\.*'`): "",
-
-		"sink: {type: kafka, properties.bootstrap.servers: '127.0.0.1:1'}": upsertsWarning,
 	} {
 		p := parse(t, fromMySQL+text)
 		got := append(p.Warnings, p.shadowed(dblog.Name{Schema: "app", Table: "t"})...)

@@ -12,6 +12,11 @@ import (
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
+// How a row differs. The old row of an update is none of these.
+const extra, missing, changed = "extra", "missing", "changed"
+
+var errOtherShape = errors.New("it has gained a column while it was compared")
+
 // sum adds the rows of one side to the checksums.
 func (c *comparison) sum(sign int64) func(*vector.Batch) error {
 	var packed []byte
@@ -87,12 +92,25 @@ func (c *comparison) findDifferences(sorter *spill.Sorter) error {
 	if err := c.scanTarget(c.sortInto(sorter, false)); err != nil {
 		return err
 	}
-	if err := c.scanSource(comparing, c.sortInto(sorter, true)); err != nil {
+	return c.compareSource(comparing, sorter)
+}
+
+// compareSource takes the rows of the target.
+func (c *comparison) compareSource(phase string, sorter *spill.Sorter) error {
+	if err := c.scanSource(phase, c.sortInto(sorter, true)); err != nil {
+		return err
+	}
+	if err := c.sortHeld(sorter); err != nil {
 		return err
 	}
 	if err := c.checkCollisions(sorter); err != nil {
 		return err
 	}
+	return c.settleDifferences(sorter)
+}
+
+// settleDifferences takes the sorted rows of both sides.
+func (c *comparison) settleDifferences(sorter *spill.Sorter) error {
 	differ, hasSurplus := false, false
 	targetRows, err := c.merge(sorter, func(_, want string) error {
 		differ, hasSurplus = true, hasSurplus || want == ""
@@ -112,12 +130,20 @@ func (c *comparison) findDifferences(sorter *spill.Sorter) error {
 		}
 	}
 	return c.eachDifference(sorter, false, func(b *vector.Batch, rows []int32, kinds []string) error {
-		c.result.Changing += int64(b.Len - len(rows))
-		return c.settle(b, rows, kinds)
+		if c.holds { // The log has not written the keys that it has touched.
+			rows = otherRows(b, nil)
+		}
+		before := c.result.Differ
+		err := c.settle(b, rows, kinds)
+		c.result.Changing += countChanges(b) - (c.result.Differ - before)
+		return err
 	})
 }
 
 func (c *comparison) settleSurplus(sorter *spill.Sorter) error {
+	if err := c.deleteHeld(sorter); err != nil {
+		return err
+	}
 	isKept, err := c.judgeSurplus(sorter)
 	if errors.Is(err, errOvertaken) && c.purpose == toSynchronize { // The other rows need not wait for the next one.
 		c.kept = nil
@@ -139,10 +165,18 @@ func (c *comparison) settleSurplus(sorter *spill.Sorter) error {
 
 // settle reports some rows that differ, and writes them if that is the purpose.
 func (c *comparison) settle(b *vector.Batch, rows []int32, kinds []string) error {
-	c.result.Differ += int64(len(rows))
-	for _, row := range rows[:min(len(rows), shownKeys-len(c.result.Keys))] {
-		key := c.shape.showKey(string(c.shape.appendKey(nil, b, int(row))))
-		c.result.Keys = append(c.result.Keys, kinds[row]+" "+key)
+	keyOf := func(row int32) string { return string(c.shape.appendKey(nil, b, int(row))) }
+	for _, row := range rows {
+		if kinds[row] == "" {
+			continue
+		}
+		c.result.Differ++
+		if len(c.result.Keys) < shownKeys {
+			c.result.Keys = append(c.result.Keys, kinds[row]+" "+c.shape.showKey(keyOf(row)))
+		}
+		if kinds[row] == missing && c.missingKey == "" {
+			c.missingKey = keyOf(row)
+		}
 	}
 	if c.purpose == toVerify || c.purpose == toReview {
 		return nil
@@ -175,7 +209,7 @@ func (c *comparison) merge(sorter *spill.Sorter, differs func(have, want string)
 		}
 		key = append(key[:0], rows.Key()...)
 		switch rows.Value()[0] {
-		case sourced:
+		case sourced, logged:
 			want = append(want[:0], rows.Value()[1:]...)
 		case removed:
 			targetRows -= int64(min(len(have), 1))
@@ -211,7 +245,6 @@ func (c *comparison) isSame(have, want string) bool {
 func (c *comparison) eachDifference(
 	sorter *spill.Sorter, deletes bool, each func(b *vector.Batch, rows []int32, kinds []string) error,
 ) error {
-	const batchBytes = 1 << 20
 	b, size := c.shape.table.NewBatch(c.shape.table.AllColumns()), 0
 	var kinds []string
 	flush := func() error {
@@ -224,13 +257,17 @@ func (c *comparison) eachDifference(
 			return nil
 		case deletes:
 			b.AppendRow(vector.Delete, have)
-			kinds = append(kinds, "extra")
+			kinds = append(kinds, extra)
 		case have == "":
 			b.AppendRow(vector.Insert, want)
-			kinds = append(kinds, "missing")
+			kinds = append(kinds, missing)
+		case c.m.target.IsLog:
+			b.AppendRow(vector.UpdateBefore, have)
+			b.AppendRow(vector.UpdateAfter, want)
+			kinds = append(kinds, "", changed)
 		default:
 			b.AppendRow(vector.Insert, c.withOldValues(have, want))
-			kinds = append(kinds, "changed")
+			kinds = append(kinds, changed)
 		}
 		size += len(have) + len(want)
 		if b.Len < vector.MaxRows && size < batchBytes {
@@ -274,7 +311,7 @@ func (c *comparison) untouched(b *vector.Batch) (rows []int32) {
 
 func (c *comparison) writeRows(b *vector.Batch, rows []int32) error {
 	if c.shape != c.run.shape {
-		return errors.New("it has gained a column while it was compared")
+		return errOtherShape
 	}
 	if len(rows) < b.Len {
 		some := new(vector.Batch)

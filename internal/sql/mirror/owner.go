@@ -125,6 +125,9 @@ func (r *run) markKeeping() error {
 // tryMarkKeeping does not fail the run, which may hold the last rows of a source that is gone.
 func (r *run) tryMarkKeeping() {
 	err := r.markKeeping()
+	if r.owesMark && err == nil {
+		r.report(clearError)
+	}
 	r.owesMark = err != nil
 	if r.owesMark {
 		r.m.noteError(r.t, "a table could not be marked as keeping its rows, and is tried again", err)

@@ -18,6 +18,8 @@ const (
 	maxBacklog = 32 << 20
 	// patience is how long a step may take before its table fails. It doubles with the first failures.
 	patience = 30 * time.Second
+	// lastRowsPatience takes its place for rows that no comparison could restore, while they hold up no other table.
+	lastRowsPatience = time.Hour
 )
 
 // queue has the jobs of a run. Any goroutine may add one.
@@ -71,11 +73,10 @@ func (m *mirror) await(t *target, isDone func() bool) bool {
 		switch busy := r.busyFor(); {
 		case isDone():
 			return true
-		case busy < stuckTime || m.stopsAt != 0 || t.hasLastRows:
+		case busy < stuckTime || m.stopsAt != 0 || t.hasLastRows && m.hasTransactions():
 		case m.backlog() <= maxBacklog:
 			return false
-		case busy > 5*stuckTime && time.Since(time.Unix(0, m.flushedAt.Load())) < busy-stuckTime:
-			// The target has answered other tables since, so it is not just away.
+		case busy > r.patience, busy > 5*stuckTime && !t.hasLastRows && m.isStuckAlone(t):
 			m.fail(t, errors.New("too many of its changes wait for the target: look for a lock"))
 			return false
 		}
@@ -90,6 +91,22 @@ func (m *mirror) await(t *target, isDone func() bool) bool {
 		}
 	}
 	return false
+}
+
+// hasTransactions reports whether the target shows rows only after a checkpoint that has passed them.
+func (m *mirror) hasTransactions() bool { return m.target.Sessions == 0 }
+
+// isStuckAlone is false if the whole target may be away, or if no other table could go on.
+func (m *mirror) isStuckAlone(t *target) bool {
+	if time.Since(time.Unix(0, m.flushedAt.Load())) < t.run.busyFor()-stuckTime {
+		return true
+	}
+	for _, other := range m.targets {
+		if other != t && other.run != nil && other.run.busyFor() > stuckTime {
+			return false
+		}
+	}
+	return len(m.targets) > 1 && !m.hasTransactions()
 }
 
 // busyFor returns the time of the present step, or 0.
@@ -108,7 +125,15 @@ func (m *mirror) backlog() (bytes int64) {
 }
 
 func (m *mirror) failIfStuck(t *target) {
-	if r := t.run; r != nil && r.accepts.Load() && r.busyFor() > r.patience {
-		m.fail(t, fmt.Errorf("its target has not answered for %s: look for a lock", r.patience))
+	r := t.run
+	if r == nil || !r.accepts.Load() {
+		return
+	}
+	limit := r.patience
+	if t.hasLastRows && !m.hasTransactions() && m.stopsAt == 0 {
+		limit = lastRowsPatience
+	}
+	if r.busyFor() > limit {
+		m.fail(t, fmt.Errorf("its target has not answered for %s: look for a lock", limit))
 	}
 }

@@ -1,5 +1,11 @@
 package mirror
 
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+)
+
 // A table whose source is stale is compared later, so its run could end at once. But if the source was dropped, the
 // rows that the run has not committed yet are nowhere else. A mirror that keeps removed rows therefore lets the run
 // retire: it takes no more changes, and ends after its last commit.
@@ -67,6 +73,27 @@ func (m *mirror) keepRows(t *target, kind, statement string) {
 		})
 	}
 	t.hasLastRows = t.run != nil && t.run.accepts.Load()
+}
+
+// repeatState gives a checkpoint the position of the last one, because a locked table has rows that are only in the
+// log. The other tables go on. Those that may be altered now need a comparison after a restore.
+func (m *mirror) repeatState() error {
+	state, err := parseState(m.state, m.sourceType)
+	if err != nil {
+		return err
+	}
+	for id, t := range m.targets {
+		if t.startAfter != m.checkpoint {
+			continue
+		}
+		i := slices.IndexFunc(state.Targets, func(s storedTarget) bool { return strings.Join(s.Name, ".") == id })
+		if i >= 0 {
+			state.Targets[i].Synced, state.Targets[i].history = false, t.history
+		}
+	}
+	m.changed, m.requested = true, false
+	m.state, err = json.Marshal(state)
+	return err
 }
 
 // resumeRetiring commits what a checkpoint has of a run that was retiring.

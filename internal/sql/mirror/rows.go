@@ -28,7 +28,7 @@ type shape struct {
 	key      []int
 	note     string   // about the columns that are not as planned
 	skipped  []string // the columns of the plan that are not compared
-	// mayCollide says that two rows may get the same key, and foldsKeys that the target's collation is a reason.
+	// mayCollide says that two rows may get the same key, and foldsKeys that the target's columns are a reason.
 	mayCollide, foldsKeys bool
 }
 
@@ -57,7 +57,8 @@ func (p *Pipeline) shapeOf(n *plan, stored []types.Field) *shape {
 		}
 		f := stored[i]
 		if c.Type.NotNull {
-			s.foldsKeys = s.foldsKeys || strings.HasPrefix(f.Type.Source().Type, types.CollatedOrigin)
+			folds := func(in *input) bool { return p.mayFold(f.Type, in.columns[c.Name].Type) }
+			s.foldsKeys = s.foldsKeys || slices.ContainsFunc(n.inputs, folds)
 		}
 		if f.Type.Origin, f.Type.NotNull = nil, c.Type.NotNull; f.Type.IsText() && c.Type.IsNested() {
 			f.Type = c.Type
@@ -112,12 +113,13 @@ func (s *shape) showKey(packed string) string {
 	return fmt.Sprintf("%.200s", text)
 }
 
-// mapper turns the changes of a source into upserts and deletions. One goroutine uses it.
+// mapper turns the changes of a source into upserts and deletions, or into a changelog. One goroutine uses it.
 type mapper struct {
 	*input
 	parse          mirrortable.Parser
 	read, keyParts []int // the fields that any column needs, and that the key needs
 	oldParts       []int // those of the key and the filter, or nil unless a filter can judge the old rows
+	hasOldRows     bool  // in its result
 	values         []vector.Value
 	rows           *vector.Batch // has the fields, and then whether a row is written
 	roles          []role
@@ -137,7 +139,7 @@ const (
 )
 
 func (p *Pipeline) newMapper(in *input, s *shape) (_ *mapper, err error) {
-	m := &mapper{input: in, values: make([]vector.Value, len(in.fields))}
+	m := &mapper{input: in, values: make([]vector.Value, len(in.fields)), hasOldRows: p.hasOldRows(in)}
 	if _, m.parse, err = p.source.Columns(in.Definition); err != nil {
 		return nil, err
 	}
@@ -181,6 +183,11 @@ func (m *mapper) add(op changelog.Op, values, before [][]byte) (err error) {
 	differs := func(i int) bool { return !bytes.Equal(before[i], values[i]) }
 	leavesKey, next := before != nil && (values == nil || slices.ContainsFunc(m.keyParts, differs)), whole
 	switch {
+	case leavesKey && m.hasOldRows:
+		err = m.addRow(vector.Delete, before, m.read, whole)
+	case before != nil && m.hasOldRows:
+		return cmp.Or(m.addRow(vector.UpdateBefore, before, m.read, whole),
+			m.addRow(vector.UpdateAfter, values, m.read, whole))
 	case leavesKey && m.oldParts == nil:
 		err = m.addRow(vector.Delete, before, m.keyParts, keyOnly)
 	case leavesKey:
@@ -217,7 +224,11 @@ func (m *mapper) addRow(op vector.Op, texts [][]byte, read []int, r role) (err e
 	for i, x := range m.values {
 		m.rows.Columns[i].Append(x)
 	}
-	m.rows.Columns[len(m.values)].AppendInt(1 - int64(op&1))
+	var isWritten int64
+	if m.hasOldRows || !op.Retracts() {
+		isWritten = 1
+	}
+	m.rows.Columns[len(m.values)].AppendInt(isWritten)
 	m.rows.EndRow(op)
 	m.roles = append(m.roles, r)
 	return nil
@@ -242,8 +253,9 @@ func (m *mapper) take(use func(*vector.Batch) error) error {
 		}
 		m.result.Ops = make([]vector.Op, b.Len)
 		for row := range b.Len {
-			if b.Op(row) == vector.Delete || !passes.IsTrue(row) {
-				m.result.Ops[row], b.Columns[len(m.values)].Ints[row] = vector.Delete, 0
+			m.result.Ops[row] = filteredOp(b.Op(row), passes, row)
+			if !passes.IsTrue(row) {
+				b.Columns[len(m.values)].Ints[row] = 0
 			}
 			r := m.roles[row]
 			if r == keyOnly || r == update || passes.IsTrue(row) && (r == whole || !passes.IsTrue(row+1)) {
@@ -263,4 +275,15 @@ func (m *mapper) take(use func(*vector.Batch) error) error {
 	}
 	m.kept.Gather(&m.result, kept)
 	return use(&m.kept)
+}
+
+// filteredOp turns an update of which only one row passes a filter into a deletion or an insertion.
+func filteredOp(op vector.Op, passes *vector.Vector, row int) vector.Op {
+	switch {
+	case !passes.IsTrue(row), op == vector.UpdateBefore && !passes.IsTrue(row+1):
+		return vector.Delete
+	case op == vector.UpdateAfter && !passes.IsTrue(row-1):
+		return vector.Insert
+	}
+	return op
 }

@@ -74,6 +74,8 @@ type run struct {
 	hurries atomic.Bool // a comparison needs its commits, whatever their interval
 	// These ask for a review: the source has removed rows, or has got keys that may collide.
 	uncounted, unsearched atomic.Bool
+	hasDrifted            atomic.Bool // there is another reason to synchronize than the suspects
+	standsStill           atomic.Bool // see watched
 
 	// The rest belongs to the goroutine of work.
 	plan       *plan
@@ -94,18 +96,26 @@ type run struct {
 	// removals follows that of the target. revived has keys that the log has written since the last one.
 	removals int64
 	revived  map[uint64]bool
+	// These are nil if there are none: those that wait for a comparison, and those that one has taken.
+	suspects, searched *suspects
+	held               *heldChanges
 }
 
 var seed = maphash.MakeSeed()
 
 // start first waits for the end of an earlier run, which may be nil.
 func (r *run) start(earlier *run) {
+	var restored []*input
+	if r.accepts.Load() && r.plan != nil {
+		restored = r.plan.inputs
+	}
+	compareAll := func() error { return r.compareAll(restored) }
 	r.m.running.Go(func() {
 		if earlier != nil {
 			<-earlier.done
 		}
 		var group errgroup.Group
-		for _, part := range []func() error{r.work, r.commitAll, r.compareAll} {
+		for _, part := range []func() error{r.work, r.commitAll, compareAll} {
 			group.Go(func() error {
 				r.cancel(catch(part))
 				return nil
@@ -116,6 +126,7 @@ func (r *run) start(earlier *run) {
 			_ = r.committer.Close() // The next run compares the table.
 		}
 		r.memory.Close()
+		r.held.close()
 		close(r.done)
 		r.m.rt.Run(func() { r.m.reap(r.t) })
 	})
@@ -205,8 +216,8 @@ func (r *run) doJobs() (err error) {
 func (r *run) prepare(mayAlter bool) (before []types.Field, err error) {
 	var after []types.Field
 	var layout, hazard string
-	err = r.inTurn(r.m.fits, func() error {
-		return r.watched(r.m.fits, func(moved func()) error {
+	err = r.inTurn(r.m.fits, func(own *turn) error {
+		return r.watched(own, func(moved func()) error {
 			if mayAlter && !r.m.owns(r.history) {
 				if err := r.takeOver(moved); err != nil {
 					return err
@@ -227,7 +238,7 @@ func (r *run) prepare(mayAlter bool) (before []types.Field, err error) {
 	fitted := historyOf(r.plan.table)
 	fitted.Place, fitted.Layout = r.m.place, layout
 	r.shape, r.history, r.mappers = r.m.shapeOf(r.plan, after), fitted, nil
-	note := cmp.Or(r.shape.note, hazard)
+	note := joinNotes(append(r.m.hazardsOf(r.plan, r.shape.foldsKeys), r.shape.note, hazard)...)
 	r.m.rt.Run(func() { r.m.fitted(r, fitted, note) })
 	return before, nil
 }
@@ -294,13 +305,13 @@ func (r *run) apply(changes []change) error {
 func (m *mapper) isFull() bool { return m.rows.Len >= vector.MaxRows }
 
 func (r *run) writeChanges(b *vector.Batch) error {
-	if r.touched != nil {
+	if r.touched != nil && (r.held == nil || !r.held.followScans) {
 		const keyBytes = 20
 		var key []byte
 		for row := range b.Len {
 			key = r.shape.appendKey(key[:0], b, row)
 			hash := maphash.Bytes(seed, key)
-			r.touched[hash] = r.touched[hash] || b.Op(row).Retracts()
+			r.touched[hash] = r.touched[hash] || b.Op(row) == vector.Delete
 		}
 		r.memory.Set(keyBytes * int64(len(r.touched)))
 	}
@@ -309,6 +320,10 @@ func (r *run) writeChanges(b *vector.Batch) error {
 	}
 	if r.shape.mayCollide && !r.unsearched.Swap(true) {
 		signal(r.asked)
+	}
+	if r.held != nil {
+		r.noteWritten(b)
+		return r.held.add(b)
 	}
 	return r.write(b)
 }
@@ -321,7 +336,8 @@ func (r *run) write(b *vector.Batch) error {
 		return err
 	}
 	r.begin()
-	r.report(func(s *rest.MirroredTable) { s.RowsWritten += int64(b.Len) })
+	r.noteWritten(b)
+	r.report(func(s *rest.MirroredTable) { s.RowsWritten += countChanges(b) })
 	if r.m.target.IsLog {
 		b = withMark(b, r.plan.mark)
 	}

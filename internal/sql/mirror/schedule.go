@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -14,7 +15,9 @@ const (
 	searchPause   = 5 * time.Second
 	pausePerTable = time.Second / 2
 	pausePerRow   = time.Second / 2000
-	verifyTries   = 3
+	// Cascades read at most so many rows a second of a source, on average.
+	cascadeRate = 5000
+	verifyTries = 3
 )
 
 // schedule decides when a table is compared. It belongs to the goroutine of compareAll.
@@ -23,19 +26,32 @@ type schedule struct {
 	covered           int64 // the value of wanted at the start of the last synchronization
 	tries             int   // of the verification that is asked for
 	countAt, searchAt time.Time
+	cascadeAt         time.Time
 	timer             *time.Timer // for those
+	hasError          bool        // the status may show one that the next comparison ends
 }
 
 // synchronize asks for a comparison that writes the differences.
 func (r *run) synchronize() {
+	r.hasDrifted.Store(true)
+	r.fallBehind()
+}
+
+// fallBehind asks for a comparison of at least the suspects.
+func (r *run) fallBehind() {
 	r.wanted.Add(1)
 	r.dirty.Store(true)
 	signal(r.asked)
 }
 
-func (r *run) compareAll() error {
+// compareAll takes the sources of a restored run, whose target may be ahead of the log.
+func (r *run) compareAll(restored []*input) error {
+	if err := r.distrustTarget(restored); err != nil {
+		return err
+	}
 	s := &schedule{run: r, searchAt: time.Now().Add(searchPause), timer: time.AfterFunc(0, func() { signal(r.asked) })}
 	defer s.timer.Stop()
+	s.hasError = true // An earlier run may have failed.
 	for r.await(r.asked) == nil {
 		for _, step := range []func() error{s.catchUp, s.verifyIfAsked, s.reviewIfDue} {
 			if err := step(); err != nil {
@@ -51,8 +67,11 @@ func (s *schedule) isBehind() bool { return s.wanted.Load() != s.covered }
 func (s *schedule) catchUp() error {
 	for s.isBehind() {
 		began := time.Now()
-		s.covered = s.wanted.Load()
-		c, err := s.compare(toSynchronize, s.covered)
+		if began.Before(s.cascadeAt) && !s.hasDrifted.Load() && s.verify.Load() == nil {
+			s.timer.Reset(time.Until(s.cascadeAt))
+			return nil
+		}
+		c, err := s.synchronizeOnce()
 		if err == nil && c.shape.foldsKeys {
 			err = s.checkStoredKeys(s.covered)
 		}
@@ -63,6 +82,7 @@ func (s *schedule) catchUp() error {
 			return err
 		}
 		s.postponeSearch(c)
+		s.endError()
 		s.report(func(t *rest.MirroredTable) { t.Phase = live })
 		if s.verify.Load() != nil || !s.isBehind() {
 			break
@@ -73,6 +93,44 @@ func (s *schedule) catchUp() error {
 		}
 	}
 	return nil
+}
+
+// synchronizeOnce compares only the suspects, if that is enough.
+func (s *schedule) synchronizeOnce() (c *comparison, err error) {
+	s.covered = s.wanted.Load()
+	hasDrifted, taken := s.hasDrifted.Swap(false), newSuspects()
+	err = s.do(func() error {
+		taken = cmp.Or(s.suspects, taken)
+		s.suspects, s.searched = nil, taken
+		return nil
+	})
+	if err == nil && !hasDrifted {
+		err = s.awaitParents(taken)
+	}
+	if err != nil {
+		return nil, err
+	}
+	needsAll := hasDrifted || taken.areAll
+	if !needsAll {
+		c, err = s.compareOnly(taken, toSynchronize, s.covered)
+	}
+	s.jobs.add(0, func() error { s.searched = nil; return nil })
+	if needsAll || errors.Is(err, errNeedsAllRows) {
+		taken.publish(nil)
+		c, err = s.compare(toSynchronize, s.covered)
+	}
+	if err == nil && hasDrifted {
+		return c, s.distrustTarget(c.inputs)
+	}
+	s.cascadeAt = time.Now().Add(time.Duration(c.rowsRead) * (time.Second / cascadeRate))
+	return c, err
+}
+
+func (s *schedule) endError() {
+	if s.hasError {
+		s.report(clearError)
+	}
+	s.hasError = false
 }
 
 func (s *schedule) postponeSearch(c *comparison) {
@@ -142,10 +200,12 @@ func (s *schedule) reviewIfDue() error {
 	case errors.Is(err, errOvertaken):
 	case err != nil:
 		s.m.noteError(s.t, "a table could not be compared, and is tried again", err)
-		s.countAt = s.countAt.Add(patience)
+		s.countAt, s.hasError = s.countAt.Add(patience), true
 		s.askForCount()
 	case c.result.Differ > 0 && c.shape.mayCollide: // The deletion of a row may have hit another with the same key.
 		s.synchronize()
+	default:
+		s.endError()
 	}
 	return nil
 }

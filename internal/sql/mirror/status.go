@@ -34,11 +34,11 @@ func (m *mirror) show(t *target, phase string) {
 	} else if t.since == 0 {
 		t.since = time.Now().UnixMilli()
 	}
-	if s.Phase == leftOut && phase != "" && phase != leftOut {
-		s.Error, s.ErrorTime = "", 0
+	if s.Phase == leftOut && phase != "" && phase != leftOut || phase == dropped {
+		clearError(s)
 	}
 	s.Phase, s.Sources = cmp.Or(phase, s.Phase), []string{}
-	s.Note = strings.Join(slices.DeleteFunc(notes, func(n string) bool { return n == "" }), "; ")
+	s.Note = joinNotes(notes...)
 	for _, from := range t.sources {
 		s.Sources = append(s.Sources, from.name.String())
 	}
@@ -56,6 +56,8 @@ func (m *mirror) noteError(t *target, message string, err error) {
 	defer m.mu.Unlock()
 	t.status.Error, t.status.ErrorTime = fmt.Sprintf("%.1000s", text), time.Now().UnixMilli()
 }
+
+func clearError(s *rest.MirroredTable) { s.Error, s.ErrorTime = "", 0 }
 
 func (t *target) lag() int64 {
 	if t.since == 0 || t.status.Phase == leftOut {

@@ -26,6 +26,9 @@ func (c *comparison) judgeSurplus(sorter *spill.Sorter) (isKept func(key uint64)
 			return nil, err
 		}
 	}
+	if c.only != nil && (l.Uncounted || kept.Unsure) {
+		return nil, errNeedsAllRows
+	}
 	var deleted int64
 	err = c.eachSurplus(sorter, func(key uint64) {
 		if isKept(key) {
@@ -35,7 +38,7 @@ func (c *comparison) judgeSurplus(sorter *spill.Sorter) (isKept func(key uint64)
 			deleted++
 		}
 	})
-	if err == nil && c.purpose == toSynchronize {
+	if err == nil && c.purpose == toSynchronize && c.only == nil {
 		err = l.allow(deleted, c.targetRows-kept.Rows)
 	}
 	kept.Unsure = kept.Unsure && c.purpose != toRepair
@@ -99,14 +102,15 @@ func (c *comparison) readLedger() (_ ledger, keeps bool, _ error) {
 	return *l, statement != "", nil
 }
 
-// updateLedger runs on the task, after a comparison that has seen all rows.
+// updateLedger runs on the task, after a comparison.
 func (c *comparison) updateLedger() {
-	if !c.isCurrent() {
+	t := c.t
+	if !c.isCurrent() || c.only != nil && t.Uncounted {
 		return
 	}
-	t := c.t
-	t.Uncounted, t.Missed, c.m.changed = false, false, true
-	if t.Keeps != "" {
+	isBehind := t.suspects != nil || t.hasDrifted || c.wanted.Load() != c.covers
+	t.Uncounted, t.Missed, c.m.changed = false, t.Missed && isBehind, true
+	if t.Keeps != "" && c.only == nil {
 		t.Kept = c.kept
 	}
 	c.m.show(t, "")

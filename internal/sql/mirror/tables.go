@@ -45,9 +45,10 @@ type target struct {
 	failures    int
 	stopRetry   func()
 	changes     []change
-	bytes       int     // of those
-	hasDrifted  bool    // after some of those
-	answer      *answer // that its run owes a checkpoint
+	bytes       int       // of those
+	hasDrifted  bool      // after some of those
+	suspects    *suspects // of the cascades among those, or nil
+	answer      *answer   // that its run owes a checkpoint
 	committedAt time.Time
 	oldest      int64 // the time of its first change since the last checkpoint, or 0
 	commits     []*commit
@@ -56,7 +57,7 @@ type target struct {
 	// isWhole says that it lacks no change, apart from those that its run still has. Unlike Synced, it stays true while
 	// the run is stuck or retires.
 	isWhole bool
-	// hasLastRows says that its run may have rows that the source no longer has, so the next checkpoint waits for it.
+	// hasLastRows says that its run may have rows that the source no longer has, so no checkpoint may pass them.
 	hasLastRows bool
 	removals    int64 // counts the statements whose removed rows it keeps
 	// needsConsent says that it waits for the user before it deletes rows, and repairs that its next run is to verify it.
@@ -133,7 +134,7 @@ func (m *mirror) follow(e *dblog.Event) {
 		case dblog.Cascaded:
 			// After a TRUNCATE of its only source, the run knows the keys that a cascade can hit.
 			t.Missed, t.MayDelete = t.Missed || !t.Uncounted || len(t.sources) > 1, true
-			t.drift(e.Reason)
+			m.cascade(t, e)
 		default:
 			t.drift(e.Reason)
 		}
@@ -201,7 +202,7 @@ func (m *mirror) stop(t *target, phase string) {
 	}
 	t.Missed, t.needsConsent, t.repairs = t.Missed || t.Deletions > 0, false, t.repairs && phase == waiting
 	t.Synced, t.Transactions, t.commits, t.changes, t.oldest, t.startAfter, t.stopRetry = false, nil, nil, nil, 0, 0, nil
-	t.hasDrifted = false
+	t.hasDrifted, t.suspects = false, nil
 	t.bytes, t.answer, t.isWhole, t.hasLastRows, m.changed = 0, nil, false, false, true
 	m.show(t, phase)
 }

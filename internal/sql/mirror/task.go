@@ -27,7 +27,9 @@ const (
 	gatherBytes = 4 << 20
 	// The number of tables that are scanned, altered, staged and committed at a time.
 	maxScans, maxFits, maxStages, maxCommitting = 4, 16, 4, 8
-	defaultInterval                             = 10 * time.Second
+	// So many more may wait for a lock while they are scanned or altered.
+	maxLocked       = 12
+	defaultInterval = 10 * time.Second
 )
 
 // progress is the record of a mirror's source, for its metrics.
@@ -93,8 +95,9 @@ func (p *Pipeline) open(rt *stream.RuntimeContext) (_ stream.Reader[progress], e
 	}
 	_ = function.Operator(rt).Spill().Close() // This gives the operator a pool, if it has none.
 	m := &mirror{
-		Pipeline: p, rt: rt, op: *function.Operator(rt), state: rt.RestoredPosition(), scans: newTurns(maxScans),
-		fits: newTurns(maxFits), stages: newTurns(maxStages), committing: newTurns(maxCommitting),
+		Pipeline: p, rt: rt, op: *function.Operator(rt), state: rt.RestoredPosition(),
+		scans: newTurns(maxScans, maxLocked), fits: newTurns(maxFits, maxLocked),
+		stages: newTurns(maxStages, 0), committing: newTurns(maxCommitting, 0),
 		targets: map[string]*target{}, marks: map[chan struct{}]int64{}, sources: map[dblog.Name]*source{},
 		unplanned: map[*target]bool{}, positions: map[int64]json.RawMessage{},
 	}
@@ -220,9 +223,18 @@ func (m *mirror) dispatchAll() {
 }
 
 func (m *mirror) dispatch(t *target) {
-	if r, changes, bytes := t.run, t.changes, t.bytes; changes != nil {
-		t.changes, t.bytes = nil, 0
-		m.send(t, bytes, func() error { return r.apply(changes) })
+	r, changes, bytes, suspects := t.run, t.changes, t.bytes, t.suspects
+	t.changes, t.bytes, t.suspects = nil, 0, nil
+	if changes != nil {
+		m.send(t, bytes, func() error {
+			if suspects != nil {
+				r.suspect(suspects)
+			}
+			return r.apply(changes)
+		})
+	}
+	if suspects != nil {
+		r.fallBehind()
 	}
 	if t.hasDrifted {
 		t.hasDrifted = false
@@ -253,6 +265,17 @@ func (m *mirror) SnapshotState(ctx *stream.SnapshotContext) error {
 		m.urgent = m.checkpoint
 	}
 	m.sealAll(m.checkpoint)
+	owesLastRows := false
+	for _, t := range m.targets {
+		t.hasLastRows = t.hasLastRows && t.answer != nil
+		owesLastRows = owesLastRows || t.hasLastRows
+		if t.startAfter < 0 {
+			t.startAfter = m.checkpoint
+		}
+	}
+	if owesLastRows {
+		return m.repeatState()
+	}
 	position, err := m.feed.Position()
 	state := storedState{Version: stateVersion, Source: m.sourceType, Log: position}
 	for _, s := range m.sources {
@@ -261,9 +284,7 @@ func (m *mirror) SnapshotState(ctx *stream.SnapshotContext) error {
 	slices.SortFunc(state.Tables, func(a, b *dblog.Definition) int { return cmp.Compare(a.String(), b.String()) })
 	for _, id := range slices.Sorted(maps.Keys(m.targets)) {
 		t := m.targets[id]
-		if t.Transactions = nil; t.startAfter < 0 {
-			t.startAfter = m.checkpoint
-		}
+		t.Transactions = nil
 		for _, c := range t.commits {
 			t.Transactions = append(t.Transactions, c.transactions...)
 		}
@@ -303,9 +324,6 @@ func (m *mirror) sealAll(checkpoint int64) {
 	}
 	for _, t := range asked {
 		m.takeAnswer(t, checkpoint)
-	}
-	for _, t := range m.targets {
-		t.hasLastRows = false
 	}
 }
 

@@ -15,15 +15,22 @@ import (
 	"github.com/flink-go/flink-go/internal/sys/retry"
 )
 
+func (r *run) openSink() (*connect.Sink, error) {
+	if !r.m.target.IsLog {
+		return connect.OpenSink(r.shape.table, false)
+	}
+	c, err := connect.Open(withHeaders(r.shape.table))
+	if err != nil {
+		return nil, err
+	}
+	return c.(mirrortable.Log).ChangelogSink(r.t.Name)
+}
+
 func (r *run) openWriter() (err error) {
 	if r.writer != nil {
 		return nil
 	}
-	table := r.shape.table
-	if r.m.target.IsLog {
-		table = withHeaders(table)
-	}
-	sink, err := connect.OpenSink(table, false)
+	sink, err := r.openSink()
 	if err == nil && r.m.sessions != nil {
 		err = r.takeSession()
 	}
@@ -87,7 +94,7 @@ func (r *run) drain() error {
 		return nil
 	case operators.Stager:
 		var failed error
-		err := r.inTurn(r.m.stages, func() error {
+		err := r.inTurn(r.m.stages, func(*turn) error {
 			return w.Stage(func(staged []byte) { failed = cmp.Or(failed, r.committer.Write(&staged)) })
 		})
 		return cmp.Or(err, failed)
@@ -180,7 +187,10 @@ func (r *run) commitAll() error {
 		}
 		backoff := retry.NewBackoff(100*time.Millisecond, 30*time.Second)
 		for left, tries := c.transactions, 0; len(left) > 0; tries++ {
-			err := r.limited(r.m.committing, func() error { return c.committer.Commit(r.ctx, left[0]) })
+			err := r.limited(r.m.committing, func(*turn) error { return c.committer.Commit(r.ctx, left[0]) })
+			if err == nil && tries > len(c.transactions)-len(left) { // An earlier try has failed.
+				r.report(clearError)
+			}
 			if err == nil {
 				left = left[1:]
 				continue

@@ -331,6 +331,10 @@ func (d *messageDecoder) Reset() {
 }
 
 func (t *topic) Sink(bool) (*connect.Sink, error) {
+	return t.sink(func(e *messageEncoder) kafka.BatchEncoder[vector.Batch] { return e })
+}
+
+func (t *topic) sink(wrap func(*messageEncoder) kafka.BatchEncoder[vector.Batch]) (*connect.Sink, error) {
 	fields := t.Fields(t.AllColumns(), t.onlyInKey)
 	for _, c := range t.Columns {
 		if _, writable := writableKafkaMetadata[c.Metadata]; !writable &&
@@ -362,7 +366,7 @@ func (t *topic) Sink(bool) (*connect.Sink, error) {
 		if t.value.Name == "raw" {
 			e.rawValue = fields[0].Column
 		}
-		return e
+		return wrap(e)
 	}
 	return &connect.Sink{
 		Changes: t.changes(), Open: kafka.WriteBatches(t.write, newEncoder), MessageKey: t.keyColumns,

@@ -31,6 +31,10 @@ type parent struct {
 	Columns  []string `json:"columns"`
 	OnDelete bool     `json:"onDelete,omitempty"`
 	OnUpdate bool     `json:"onUpdate,omitempty"`
+	// The state of release 0.6.0 lacks the rest. Deletes is false for ON DELETE SET NULL.
+	Child        dblog.Name `json:"child,omitzero"`
+	ChildColumns []string   `json:"childColumns,omitempty"`
+	Deletes      bool       `json:"deletes,omitempty"`
 }
 
 // ColumnsIn returns those of a table that a feed has described.
@@ -99,7 +103,7 @@ func FollowWhole(rt *stream.RuntimeContext, config Config, start dblog.Start) (d
 		defer close(r.done)
 		defer r.batches.End()
 		defer w.close()
-		r.err = fmt.Errorf("MySQL: %w", w.run(ctx, restored, start.Tables))
+		r.err = fmt.Errorf("MySQL: %w", dblog.Reword(w.run(ctx, restored, start.Tables), StartOver, dblog.StartOver))
 	}(r.at)
 	return &wholeFeed{reader: r, whole: w}, nil
 }
@@ -196,7 +200,7 @@ func (f *wholeFeed) Position() (json.RawMessage, error) {
 func (*wholeFeed) Confirm(json.RawMessage) {}
 
 // Scan reads in chunks, so that no query keeps a migration waiting for long.
-func (f *wholeFeed) Scan(ctx context.Context, t *dblog.Definition, each func([][]byte) error) error {
+func (f *wholeFeed) Scan(ctx context.Context, t *dblog.Definition, keys [][][]byte, each func([][]byte) error) error {
 	var detail wholeTable
 	if err := json.Unmarshal(t.Detail, &detail); err != nil {
 		return err
@@ -217,6 +221,9 @@ func (f *wholeFeed) Scan(ctx context.Context, t *dblog.Definition, each func([][
 	for i := range d.Columns {
 		values = append(values, d.Columns[i].Selected())
 	}
+	if keys != nil {
+		return lookUp(ctx, conn, d, values, keys, each)
+	}
 	for _, i := range d.Key {
 		values, order = append(values, d.Columns[i].Ordered()), append(order, d.Columns[i].Quoted())
 	}
@@ -233,6 +240,20 @@ func (f *wholeFeed) Scan(ctx context.Context, t *dblog.Definition, each func([][
 		})
 	}
 	return err
+}
+
+// lookUp selects some values of the rows with some keys.
+func lookUp(
+	ctx context.Context, conn *mysql.Conn, t *mysql.Table, values []string, keys [][][]byte, each func([][]byte) error,
+) error {
+	const keysPerQuery = 256
+	query := "SELECT " + strings.Join(values, ", ") + " FROM " + t.Quoted() + " WHERE "
+	for some := range slices.Chunk(keys, keysPerQuery) {
+		if err := conn.Query(ctx, query+hasKeyIn(t, some), each); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // describeWhole gives the Problem unseen to a table that is gone, because that looks like one that is hidden.
@@ -254,6 +275,7 @@ func (w *whole) describeWhole(ctx context.Context, name dblog.Name) (*dblog.Defi
 	if err == nil && len(facts) > 0 {
 		t.Rows, _ = strconv.ParseInt(facts[0][0], 10, 64) // It is only an estimate.
 		detail.Parents, err = w.ancestorsOf(ctx, name)
+		t.HasCascades = slices.ContainsFunc(detail.Parents, func(p parent) bool { return p.OnDelete })
 	}
 	switch {
 	case errors.Is(err, mysql.ErrNoTable) || mysql.Code(err) == noSuchTable || mysql.Code(err) == commandDenied:
@@ -291,7 +313,7 @@ func (w *whole) ancestorsOf(ctx context.Context, name dblog.Name) (all []parent,
 		} else if err != nil {
 			return nil, err
 		}
-		for _, p := range w.parentsIn(tokenize(facts[0][1], true), names[i].Schema) {
+		for _, p := range w.parentsIn(tokenize(facts[0][1], true), names[i]) {
 			all = append(all, p)
 			if !slices.Contains(names, p.Name) {
 				names = append(names, p.Name)
@@ -302,20 +324,28 @@ func (w *whole) ancestorsOf(ctx context.Context, name dblog.Name) (all []parent,
 }
 
 // parentsIn reads SHOW CREATE TABLE, because MariaDB's catalog hides foreign keys from a mere reader.
-func (w *whole) parentsIn(ts tokens, database string) (all []parent) {
+func (w *whole) parentsIn(ts tokens, child dblog.Name) (all []parent) {
 	for len(ts) > 0 && !ts[0].is("(") {
 		ts.next()
 	}
 	for _, part := range ts.skip().split() {
-		p := parent{OnDelete: cascades(part, "DELETE"), OnUpdate: cascades(part, "UPDATE")}
-		if w.server.logsCascades() || !p.OnDelete && !p.OnUpdate || !part.seek("REFERENCES") {
+		p := parent{Child: child, OnDelete: cascades(part, "DELETE"), OnUpdate: cascades(part, "UPDATE")}
+		if w.server.logsCascades() || !p.OnDelete && !p.OnUpdate || !part.seek("FOREIGN", "KEY") {
 			continue
 		}
-		p.Name = w.nameOf(part.table(database))
-		for _, column := range part.skip().split() {
-			p.Columns = append(p.Columns, column.next())
-		}
+		p.ChildColumns = namesIn(part.skip())
+		part.seek("REFERENCES")
+		p.Name = w.nameOf(part.table(child.Schema))
+		p.Columns = namesIn(part.skip())
+		p.Deletes = part.seek("ON", "DELETE", "CASCADE")
 		all = append(all, p)
 	}
 	return all
+}
+
+func namesIn(list tokens) (names []string) {
+	for _, item := range list.split() {
+		names = append(names, item.next())
+	}
+	return names
 }

@@ -28,9 +28,10 @@ type whole struct {
 	unknown  map[dblog.Name]bool   // those that are yet to be described
 	ids      map[uint64]dblog.Name // of the table maps in this transaction
 	children map[dblog.Name][]child
-	removed  map[dblog.Name]bool // those that the log has dropped or renamed, until they are gone or described
-	ignored  map[dblog.Name]bool // those in the log that are not selected, since the last search
-	searchAt time.Time           // see search
+	routes   map[dblog.Name][]route // by the table that loses rows; valid as long as children
+	removed  map[dblog.Name]bool    // those that the log has dropped or renamed, until they are gone or described
+	ignored  map[dblog.Name]bool    // those in the log that are not selected, since the last search
+	searchAt time.Time              // see search
 
 	// read counts the events that a scan must see, and visible is the count that queries are known to see.
 	read, visible atomic.Int64
@@ -190,7 +191,7 @@ func (w *whole) takeRowsOrMap(ctx context.Context, e *event) (handled bool, err 
 
 func (w *whole) childrenOf(name dblog.Name) []child {
 	if w.children == nil {
-		w.children = map[dblog.Name][]child{}
+		w.children, w.routes = map[dblog.Name][]child{}, map[dblog.Name][]route{}
 		for name, t := range w.tables {
 			for _, p := range t.Parents {
 				w.children[p.Name] = append(w.children[p.Name], child{p, name})
@@ -227,22 +228,6 @@ func (w *whole) vacate(name dblog.Name, reason string) {
 func (w *whole) occupy(name dblog.Name, reason string) {
 	w.doubtFamily(name, reason)
 	delete(w.removed, name)
-}
-
-// cascade reports the tables that foreign keys may have changed along with some rows. t is nil if those are unknown.
-func (w *whole) cascade(name dblog.Name, op changelog.Op, t *followed, rows []record) {
-	for _, c := range w.childrenOf(name) {
-		changes := func(r record) bool {
-			return slices.ContainsFunc(c.Columns, func(column string) bool {
-				i := t.Table.Index(column)
-				return i < 0 || !bytes.Equal(r.before[i], r.values[i])
-			})
-		}
-		updates := c.OnUpdate && op == changelog.Update && (t == nil || slices.ContainsFunc(rows, changes))
-		if updates || c.OnDelete && op == changelog.Delete {
-			w.emit(&dblog.Event{Kind: dblog.Cascaded, Name: c.name, Reason: "a foreign key cascades from " + name.String()})
-		}
-	}
 }
 
 // driftAll is for changes that may concern any table of some databases, or with nil of all.
@@ -345,13 +330,16 @@ func (w *whole) alterWhole(ctx context.Context, name dblog.Name, clauses tokens,
 	const reason = "it was altered"
 	a, t := parseAlteration(clauses, database), w.tables[name]
 	w.prune(name, &a)
+	renamesParent := func(e columnEdit) bool {
+		return e.old != e.name && slices.ContainsFunc(w.childrenOf(name), func(c child) bool { return c.refersTo(e.old) })
+	}
 	switch {
 	case a.unlogged == "DROP PARTITION" || a.unlogged == "TRUNCATE PARTITION": // These allow no other clause.
 		return nil
 	case a.newName != nil && w.nameOf(*a.newName) != name:
 		w.rename(name, w.nameOf(*a.newName))
 		return nil
-	case a.cascades || cascades(clauses, "UPDATE"):
+	case a.cascades || cascades(clauses, "UPDATE") || slices.ContainsFunc(a.edits, renamesParent):
 		w.doubtFamily(name, reason)
 		return nil
 	}

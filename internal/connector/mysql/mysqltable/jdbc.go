@@ -84,12 +84,18 @@ func (j *jdbc) newValues() values {
 
 // Describe implements connect.Describer. It makes no column NOT NULL, so that an INSERT can leave it to its default.
 func (j *jdbc) Describe(ctx context.Context) (fields []types.Field, key []string, _ error) {
+	return j.describe(ctx, func(c mysql.Column) types.Field { return fieldOf(c, j.tinyIsBoolean) })
+}
+
+func (j *jdbc) describe(
+	ctx context.Context, field func(mysql.Column) types.Field,
+) (fields []types.Field, key []string, _ error) {
 	t, err := j.relation(nil).Describe(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, c := range t.Columns {
-		fields = append(fields, fieldOf(c, j.tinyIsBoolean))
+		fields = append(fields, field(c))
 	}
 	for _, i := range t.Key {
 		key = append(key, t.Columns[i].Name)

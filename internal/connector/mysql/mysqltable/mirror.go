@@ -101,9 +101,15 @@ func (j *jdbc) exec(ctx context.Context, statement func(table string, conn *mysq
 	return conn.Exec(ctx, statement(mysql.QuoteName(j.schema)+"."+mysql.QuoteName(j.name), conn))
 }
 
-// Stored implements mirrortable.Table.
+// Stored implements mirrortable.Table. It also tells a binary collation that ignores trailing spaces.
 func (j *jdbc) Stored(ctx context.Context) ([]types.Field, []string, error) {
-	fields, key, err := j.Describe(ctx)
+	fields, key, err := j.describe(ctx, func(c mysql.Column) types.Field {
+		f := fieldOf(c, j.tinyIsBoolean)
+		if c.HasSpellings() {
+			f.Type = f.Type.From(types.Origin{Type: types.CollatedOrigin + c.Collation})
+		}
+		return f
+	})
 	if errors.Is(err, mysql.ErrNoTable) {
 		return nil, nil, nil
 	}

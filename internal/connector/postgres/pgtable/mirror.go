@@ -61,7 +61,7 @@ func (m *mirrored) Connector() connect.Connector { return m.table }
 
 func (m *mirrored) List(ctx context.Context, selects func(dblog.Name) bool) ([]*dblog.Definition, error) {
 	r, _ := m.table.relation(nil)
-	return postgres.ListWhole(ctx, r, selects)
+	return postgres.ListWhole(ctx, r, m.table.slot.name, selects, m.table.slot.options(false)...)
 }
 
 func (m *mirrored) Follow(rt *stream.RuntimeContext, start dblog.Start) (dblog.Feed, error) {

@@ -25,6 +25,8 @@ type Definition struct {
 	Rows      int64    `json:"rows,omitempty"`      // an estimate
 	Problem   string   `json:"problem,omitempty"`   // why it cannot be followed
 	Removed   bool     `json:"removed,omitempty"`   // it is Stale, and was Dropped
+	// HasCascades says that an event may have a Cascade for it.
+	HasCascades bool `json:"hasCascades,omitempty"`
 	// Detail has the columns, in the connector's own form. It is nil while the table is Stale.
 	Detail json.RawMessage `json:"detail,omitempty"`
 }
@@ -58,6 +60,7 @@ type Event struct {
 	Committed      int64       // in milliseconds since 1970
 	Definition     *Definition // that is Described
 	Reason         string      // why a table is Stale or has Drifted, or what has Pruned it
+	Cascade        *Cascade    // narrows down what has Cascaded, unless it is nil
 	Ticket         int64       // that is Marked
 }
 
@@ -73,7 +76,8 @@ type Feed interface {
 	// Mark returns a ticket. An event with that or a higher one follows those of all that queries can see by now.
 	Mark() int64
 	// Scan lends all rows of a table. They have at least the changes that the feed has passed, or left out.
-	Scan(ctx context.Context, t *Definition, each func(values [][]byte) error) error
+	// If keys is not nil, it may lend only the rows with those.
+	Scan(ctx context.Context, t *Definition, keys [][][]byte, each func(values [][]byte) error) error
 	Close() error
 }
 

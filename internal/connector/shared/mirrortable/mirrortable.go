@@ -85,6 +85,9 @@ type Table interface {
 type Log interface {
 	// Layout returns 0 partitions if it does not exist. expires says that it loses rows that have not changed lately.
 	Layout(ctx context.Context) (partitions int, expires bool, _ error)
+	// ChangelogSink takes the parts of the table's name. It writes one record for the two rows of an update, which must
+	// be neighbors in a batch.
+	ChangelogSink(name []string) (*connect.Sink, error)
 }
 
 // Committed is a Writer that only stages its rows, for the transactional one that this opens.

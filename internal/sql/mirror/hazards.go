@@ -1,0 +1,73 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+const (
+	upsertsHazard = "the log lacks the old rows of %s, so an update is written as an insertion, which a reader of the " +
+		"changelog counts twice: run ALTER TABLE %[1]s REPLICA IDENTITY FULL, or keep only the last record of each key"
+	volatileHazard = "the old row of a record has another value of %s than was written: leave that column out of the " +
+		"readers of the changelog"
+	cascadeHazard = "the log lacks the cascades into %s, so a row that changes just after one may not match its last " +
+		"record: let readers keep the last record of each key, as with table.exec.source.cdc-events-duplicate"
+	collisionHazard = "its keys can collide, and one row then replaces another until the mirror reads the table again " +
+		"and fails it: "
+	collationRemedy = "give its key the type of the source's and a binary collation without padding, or drop the table " +
+		"in the target"
+)
+
+// hazardsOf returns the ways in which a live table can mislead its readers. foldsKeys is that of its shape.
+func (p *Pipeline) hazardsOf(n *plan, foldsKeys bool) (all []string) {
+	if n.mayCollide() {
+		all = append(all, collisionHazard+collisionRemedy(n.inputs))
+	} else if foldsKeys {
+		all = append(all, collisionHazard+collationRemedy)
+	}
+	if !p.target.IsLog {
+		return all
+	}
+	for _, in := range n.inputs {
+		if !in.WholeRows {
+			return append(all, fmt.Sprintf(upsertsHazard, in.Name))
+		}
+		if in.HasCascades {
+			return append(all, fmt.Sprintf(cascadeHazard, in.Name))
+		}
+		for _, name := range in.names {
+			if !in.columns[name].Deterministic() {
+				return append(all, fmt.Sprintf(volatileHazard, name))
+			}
+		}
+	}
+	return all
+}
+
+// Hazards returns those warnings of Check about tables that need only the source. It asks no server if the file can
+// have none.
+func (p *Pipeline) Hazards(ctx context.Context) (warnings []string, _ error) {
+	if !p.target.IsLog && p.routes == nil && p.transforms == nil {
+		return nil, nil
+	}
+	tables, err := p.source.List(ctx, p.selects)
+	if err != nil {
+		return nil, err
+	}
+	names, sources := p.byTarget(tables)
+	for _, id := range slices.Sorted(maps.Keys(names)) {
+		if n, err := p.plan(names[id], sources[id]); err == nil { // The job reports the tables that it leaves out.
+			for _, hazard := range p.hazardsOf(n, false) {
+				warnings = append(warnings, "table "+id+": "+hazard)
+			}
+		}
+	}
+	return warnings, nil
+}
+
+func joinNotes(notes ...string) string {
+	return strings.Join(slices.DeleteFunc(notes, func(n string) bool { return n == "" }), "; ")
+}

@@ -1,0 +1,58 @@
+//go:build e2e
+
+package sqlconnectors
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"testing"
+
+	"github.com/flink-go/flink-go/internal/testkit/mysqltest"
+)
+
+// MariaDB counts the rows that are read of each table.
+func TestMirrorReadsOnlyTheRowsOfACascade(t *testing.T) {
+	server, target := mysqltest.Start(t, "mariadb", "--userstat"), newDatabase(t, "")
+	db := server.Database(t, `CREATE TABLE a (id BIGINT UNSIGNED PRIMARY KEY, code VARCHAR(9), UNIQUE (code));
+		CREATE TABLE b (id INT, kind VARBINARY(9), a BIGINT UNSIGNED REFERENCES a (id) ON DELETE CASCADE,
+			PRIMARY KEY (kind, id));
+		CREATE TABLE c (id INT, day DATE, at DATETIME(3), kind VARBINARY(9), b INT, PRIMARY KEY (id, day, at),
+			FOREIGN KEY (kind, b) REFERENCES b (kind, id) ON DELETE SET NULL);
+		CREATE TABLE named (id VARCHAR(9) PRIMARY KEY, code VARCHAR(9) REFERENCES a (code) ON DELETE CASCADE);
+		CREATE TABLE tree (id INT PRIMARY KEY, up INT REFERENCES tree (id) ON DELETE CASCADE);
+		INSERT INTO a SELECT seq, CONCAT('e', seq) FROM seq_1_to_3100;
+		INSERT INTO b SELECT seq, '''', seq FROM seq_1_to_3000;
+		INSERT INTO c SELECT id, '2026-01-02', '2026-01-02 03:04:05.678', kind, id FROM b;
+		INSERT INTO named SELECT CONCAT('''', id), CONCAT(IF(id < 9, 'é', 'E'), id, ' ') FROM b;
+		INSERT INTO tree SELECT seq, NULLIF(seq DIV 2, 0) FROM seq_1_to_3000`)
+	m := startMirror(t, mirroredMySQL(server, db.Name+`.\.*`), target.asTargetOfMySQL())
+	tables := []string{"a", "b", "c", "named", "tree"}
+	for _, table := range tables {
+		m.await("copy."+table, isLive, `"lag":0`)
+	}
+	db.Exec("FLUSH LOCAL TABLE_STATISTICS")
+	for id := 3001; id <= 3050; id++ {
+		db.Exec(fmt.Sprint("DELETE FROM a WHERE id = ", id))
+	}
+	db.Exec(`BEGIN; DELETE FROM a WHERE id IN (1, 10); INSERT INTO b VALUES (1, '''', 2); COMMIT;
+		DELETE FROM tree WHERE id = 300; SET foreign_key_checks = 0; DELETE FROM a WHERE id = 11`)
+	target.awaitEqual(`SELECT count(*) FROM copy.b UNION ALL SELECT count(b) FROM copy.c UNION ALL
+		SELECT count(*) FROM copy.named UNION ALL SELECT count(*) FROM copy.tree`, "VALUES (2999), (2998), (2998), (2985)")
+	for _, table := range tables {
+		m.await("copy."+table, isLive, `"lag":0`)
+	}
+	const statistics = " FROM information_schema.table_statistics WHERE table_schema = DATABASE()"
+	read, err := strconv.Atoi(db.Query("SELECT SUM(rows_read)" + statistics)[0])
+	t.Log("rows read:", read)
+	if err != nil || read > 1000 {
+		t.Errorf("the source has read %q: %v", db.Query("SELECT table_name, rows_read"+statistics), err)
+	}
+	source, copies := openOutside(t, "mysql", db.DSN()), target.outside()
+	for _, table := range tables {
+		want, have := contents{}, contents{}
+		_, sourceErr := want.read(source, table)
+		_, err := have.read(copies, "copy."+table)
+		must(t, cmp.Or(sourceErr, err, have.includes(want, "id", "a", "b", "code"), want.includes(have, "id")))
+	}
+}
