@@ -264,8 +264,8 @@ func (w *whole) change(
 		err = w.place(ctx, tx, oid)
 	}
 	t := w.byOID[oid]
-	if t == nil && op == Delete {
-		w.skipDeletion(w.layouts[oid])
+	if t == nil && op != Insert {
+		w.skip(w.layouts[oid], op)
 	}
 	if err != nil || t == nil {
 		return err
@@ -308,12 +308,12 @@ func (w *whole) change(
 	return w.out.emit(ctx, r)
 }
 
-// skipDeletion reports the first that is left out of a stale table.
-func (w *whole) skipDeletion(layout *pglogrepl.RelationMessage) {
+// skip reports the first change of each kind that is left out of a stale table.
+func (w *whole) skip(layout *pglogrepl.RelationMessage, op Op) {
 	t := w.tables[dblog.Name{Schema: layout.Namespace, Table: layout.RelationName}]
-	if t != nil && !t.hasSkipped {
-		t.hasSkipped = true
-		w.emit(&dblog.Event{Kind: dblog.Skipped, Name: t.table.Name})
+	if t != nil && !slices.Contains(t.skipped, op) {
+		t.skipped = append(t.skipped, op)
+		w.emit(dblog.LeftOut(t.table.Name, op))
 	}
 }
 

@@ -47,8 +47,8 @@ type followed struct {
 	isBehind  bool
 	formerOID uint32 // that it had before it was doubted
 	// parts has all Parts that were seen since it was last adopted. It is nil if those of that time are unknown.
-	parts      map[string]bool
-	hasSkipped bool // a deletion
+	parts   map[string]bool
+	skipped []Op
 }
 
 const wasRemoved = "it was renamed or dropped"

@@ -30,6 +30,7 @@ type source struct {
 	name       dblog.Name
 	definition *dblog.Definition
 	targets    []*target
+	placement  *placement // of the definition that the last update had
 }
 
 // target is a table that the mirror writes. It belongs to the task, apart from status.
@@ -131,6 +132,8 @@ func (m *mirror) follow(e *dblog.Event) {
 			m.prune(t, e.Reason)
 		case dblog.Skipped:
 			t.Missed, t.MayDelete = true, true
+		case dblog.Outdated:
+			t.Missed = true
 		case dblog.Cascaded:
 			// After a TRUNCATE of its only source, the run knows the keys that a cascade can hit.
 			t.Missed, t.MayDelete = t.Missed || !t.Uncounted || len(t.sources) > 1, true

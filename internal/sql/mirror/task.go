@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
-	"github.com/flink-go/flink-go/formats/changelog"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/connector/shared/dbbuffer"
 	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
@@ -192,12 +191,13 @@ func (m *mirror) gather(e *dblog.Event) {
 	m.inTransaction = true
 	m.rows++
 	s := m.sources[e.Name]
+	deletes := m.mayDelete(s, e)
 	for _, t := range s.targets {
-		if e.Op == changelog.Delete {
+		if deletes {
 			t.Deletions++
 		}
 		if t.run == nil || !t.run.accepts.Load() || t.Retiring != nil {
-			t.Missed = t.Missed || e.Op == changelog.Delete
+			t.Missed = t.Missed || deletes
 			continue
 		}
 		if t.changes == nil {

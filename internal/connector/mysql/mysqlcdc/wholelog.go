@@ -183,8 +183,8 @@ func (w *whole) takeRowsOrMap(ctx context.Context, e *event) (handled bool, err 
 	}
 	w.read.Add(1)
 	w.cascade(name, form.op, t, w.batch[first:])
-	if t == nil && w.tables[name] != nil && form.op == changelog.Delete {
-		w.emit(&dblog.Event{Kind: dblog.Skipped, Name: name})
+	if t == nil && w.tables[name] != nil && form.op != changelog.Insert {
+		w.emit(dblog.LeftOut(name, form.op))
 	}
 	return true, w.flushIfDue(ctx)
 }

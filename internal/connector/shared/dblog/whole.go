@@ -47,6 +47,7 @@ const (
 	Pruned                // it may have lost a partition, or all rows of one; this is also reported while it is Stale
 	Cascaded              // it has Drifted by a logged change, which may have deleted any number of its rows
 	Skipped               // a deletion was left out while it was Stale
+	Outdated              // so was an update, which may have taken a row from its key
 	Marked                // see Feed.Mark
 )
 
@@ -62,6 +63,14 @@ type Event struct {
 	Reason         string      // why a table is Stale or has Drifted, or what has Pruned it
 	Cascade        *Cascade    // narrows down what has Cascaded, unless it is nil
 	Ticket         int64       // that is Marked
+}
+
+// LeftOut returns the event for an update or a deletion in a table that is Stale.
+func LeftOut(table Name, op changelog.Op) *Event {
+	if op == changelog.Delete {
+		return &Event{Kind: Skipped, Name: table}
+	}
+	return &Event{Kind: Outdated, Name: table}
 }
 
 // Feed follows all tables of a database that a function selects, through their migrations. It takes no snapshot, and
