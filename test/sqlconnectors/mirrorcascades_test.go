@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/flink-go/flink-go/internal/testkit/mysqltest"
@@ -55,4 +56,21 @@ func TestMirrorReadsOnlyTheRowsOfACascade(t *testing.T) {
 		_, err := have.read(copies, "copy."+table)
 		must(t, cmp.Or(sourceErr, err, have.includes(want, "id", "a", "b", "code"), want.includes(have, "id")))
 	}
+}
+
+func TestMirrorFollowsCascadesThroughAHiddenTable(t *testing.T) {
+	server, target := mysqltest.Shared(t, mysqltest.Versions()[0]), newDatabase(t, "")
+	db := server.Database(t, `CREATE TABLE a (id INT PRIMARY KEY);
+		CREATE TABLE b (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES a (id) ON DELETE CASCADE);
+		CREATE TABLE c (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES b (id) ON DELETE CASCADE);
+		INSERT INTO a VALUES (1), (2), (3); INSERT INTO b SELECT * FROM a; INSERT INTO c SELECT * FROM a`)
+	exec := func(sql string) { db.Exec(strings.ReplaceAll(sql, "$U", db.Name)) }
+	exec("CREATE USER $U; GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO $U; GRANT SELECT ON c TO $U")
+	m := startMirror(t, strings.Replace(mirroredMySQL(server, db.Name+".c"), "root", db.Name, 1),
+		target.asTargetOfMySQL())
+	m.await("copy.c", isLive, "GRANT SELECT ON "+db.Name+".b")
+	exec("DELETE FROM a WHERE id = 1; GRANT SELECT ON b TO $U")
+	target.awaitEqual("TABLE copy.c", "VALUES (2), (3)")
+	exec("DELETE FROM a WHERE id = 2")
+	target.awaitEqual("TABLE copy.c", "VALUES (3)")
 }

@@ -15,6 +15,7 @@ const (
 		"readers of the changelog"
 	cascadeHazard = "the log lacks the cascades into %s, so a row that changes just after one may not match its last " +
 		"record: let readers keep the last record of each key, as with table.exec.source.cdc-events-duplicate"
+	hiddenHazard    = "it misses the cascades through %s, whose foreign keys the user cannot see: GRANT SELECT ON %[1]s"
 	collisionHazard = "its keys can collide, and one row then replaces another until the mirror reads the table again " +
 		"and fails it: "
 	collationRemedy = "give its key the type of the source's and a binary collation without padding, or drop the table " +
@@ -27,6 +28,12 @@ func (p *Pipeline) hazardsOf(n *plan, foldsKeys bool) (all []string) {
 		all = append(all, collisionHazard+collisionRemedy(n.inputs))
 	} else if foldsKeys {
 		all = append(all, collisionHazard+collationRemedy)
+	}
+	for _, in := range n.inputs {
+		if in.HiddenParents != nil {
+			all = append(all, fmt.Sprintf(hiddenHazard, in.HiddenParents[0]))
+			break
+		}
 	}
 	if !p.target.IsLog {
 		return all
@@ -47,8 +54,8 @@ func (p *Pipeline) hazardsOf(n *plan, foldsKeys bool) (all []string) {
 	return all
 }
 
-// Hazards returns those warnings of Check about tables that need only the source. It asks no server if the file can
-// have none.
+// Hazards returns those warnings of Check about tables that need only the source. It asks no server for a plain copy
+// into tables.
 func (p *Pipeline) Hazards(ctx context.Context) (warnings []string, _ error) {
 	if !p.target.IsLog && p.routes == nil && p.transforms == nil {
 		return nil, nil

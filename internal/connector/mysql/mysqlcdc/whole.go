@@ -274,7 +274,7 @@ func (w *whole) describeWhole(ctx context.Context, name dblog.Name) (*dblog.Defi
 	}
 	if err == nil && len(facts) > 0 {
 		t.Rows, _ = strconv.ParseInt(facts[0][0], 10, 64) // It is only an estimate.
-		detail.Parents, err = w.ancestorsOf(ctx, name)
+		detail.Parents, t.HiddenParents, err = w.ancestorsOf(ctx, name)
 		t.HasCascades = slices.ContainsFunc(detail.Parents, func(p parent) bool { return p.OnDelete })
 	}
 	switch {
@@ -304,14 +304,17 @@ func (w *whole) checkLabels(t *mysql.Table) error {
 const commandDenied, noSuchTable = 1142, 1146
 
 // ancestorsOf also goes through the tables that are not followed.
-func (w *whole) ancestorsOf(ctx context.Context, name dblog.Name) (all []parent, _ error) {
+func (w *whole) ancestorsOf(ctx context.Context, name dblog.Name) (all []parent, hidden []dblog.Name, _ error) {
 	for i, names := 0, []dblog.Name{name}; i < len(names); i++ {
-		facts, err := w.server.rows(ctx, "SHOW CREATE TABLE "+mysql.QuoteName(names[i].Schema)+"."+
-			mysql.QuoteName(names[i].Table))
-		if code := mysql.Code(err); i > 0 && (code == noSuchTable || code == commandDenied) {
+		facts, err := w.showTable(ctx, names[i])
+		switch {
+		case i > 0 && mysql.Code(err) == commandDenied:
+			hidden = append(hidden, names[i])
 			continue
-		} else if err != nil {
-			return nil, err
+		case i > 0 && mysql.Code(err) == noSuchTable:
+			continue
+		case err != nil:
+			return nil, nil, err
 		}
 		for _, p := range w.parentsIn(tokenize(facts[0][1], true), names[i]) {
 			all = append(all, p)
@@ -320,7 +323,11 @@ func (w *whole) ancestorsOf(ctx context.Context, name dblog.Name) (all []parent,
 			}
 		}
 	}
-	return all, nil
+	return all, hidden, nil
+}
+
+func (w *whole) showTable(ctx context.Context, name dblog.Name) ([][]string, error) {
+	return w.server.rows(ctx, "SHOW CREATE TABLE "+mysql.QuoteName(name.Schema)+"."+mysql.QuoteName(name.Table))
 }
 
 // parentsIn reads SHOW CREATE TABLE, because MariaDB's catalog hides foreign keys from a mere reader.

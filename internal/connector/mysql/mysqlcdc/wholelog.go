@@ -41,8 +41,9 @@ type whole struct {
 // followed is a table whose changes are emitted, unless it has no Table.
 type followed struct {
 	wholeTable
-	log      *table
-	isUnseen bool
+	log           *table
+	isUnseen      bool
+	hiddenParents []dblog.Name
 }
 
 type child struct {
@@ -63,7 +64,7 @@ func (w *whole) emit(e *dblog.Event) {
 
 func (w *whole) adopt(t *dblog.Definition) error {
 	f := &followed{log: &table{tableState: tableState{Database: t.Schema, Name: t.Table}}}
-	f.isUnseen = t.Problem == unseen
+	f.isUnseen, f.hiddenParents = t.Problem == unseen, t.HiddenParents
 	w.tables[t.Name], w.byName[tableName{t.Schema, t.Table}], w.children = f, []*table{f.log}, nil
 	if t.Detail == nil || t.Problem != "" {
 		return nil
@@ -359,7 +360,7 @@ func (w *whole) alterWhole(ctx context.Context, name dblog.Name, clauses tokens,
 		return err
 	}
 	var now wholeTable
-	if described.Problem != "" {
+	if described.Problem != "" || !slices.Equal(described.HiddenParents, t.hiddenParents) {
 		w.doubt(name, reason)
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/flink-go/flink-go/internal/connector/mysql"
 	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
 )
 
@@ -35,7 +36,26 @@ func (w *whole) search(ctx context.Context) error {
 		}
 	}
 	w.searchAt = time.Now().Add(searchInterval)
-	return err
+	if err != nil {
+		return err
+	}
+	return w.searchParents(ctx)
+}
+
+// searchParents doubts the tables that may have missed a cascade through one that has become visible.
+func (w *whole) searchParents(ctx context.Context) error {
+	for name, t := range w.tables {
+		for _, hidden := range t.hiddenParents {
+			switch _, err := w.showTable(ctx, hidden); {
+			case err == nil || mysql.Code(err) == noSuchTable:
+				w.doubt(name, "the foreign keys of "+hidden.String()+" have become visible")
+				w.emit(&dblog.Event{Kind: dblog.Outdated, Name: name})
+			case mysql.Code(err) != commandDenied:
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // notice takes a table that the log names, which may be one that the catalog hides.

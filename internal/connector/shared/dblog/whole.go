@@ -27,6 +27,8 @@ type Definition struct {
 	Removed   bool     `json:"removed,omitempty"`   // it is Stale, and was Dropped
 	// HasCascades says that an event may have a Cascade for it.
 	HasCascades bool `json:"hasCascades,omitempty"`
+	// HiddenParents can cascade into it, but the user cannot see what cascades into them.
+	HiddenParents []Name `json:"hiddenParents,omitempty"`
 	// Detail has the columns, in the connector's own form. It is nil while the table is Stale.
 	Detail json.RawMessage `json:"detail,omitempty"`
 }
