@@ -2,8 +2,8 @@ module github.com/flink-go/flink-go
 
 go 1.26.0
 
-// The pattern ./... leaves out this package, so that it does not compile Google's cloud SDK. Programs can import it,
-// and lint, the type and API checks and the tests with servers name it.
+// The pattern ./... leaves out this package, so that it does not compile Google's cloud SDK. Programs can import it, and
+// lint, the type and API checks and the tests with servers name it.
 ignore ./runtime/checkpoint/storage/gs
 
 require (

@@ -358,8 +358,7 @@ func childError(path string, err error) error {
 	return codeError(ended.ExitCode())
 }
 
-// wroteTo tells whether anything was written to the other end of r, which it waits for only while somebody still has
-// that end.
+// wroteTo tells whether anything was written to the other end of r, which it waits for only while somebody still has that end.
 func wroteTo(r *os.File) bool {
 	_ = r.SetReadDeadline(time.Now().Add(10 * time.Second)) // a child of the program may hold the other end
 	n, _ := r.Read(make([]byte, 1))

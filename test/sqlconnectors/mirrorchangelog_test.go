@@ -130,7 +130,7 @@ func TestMirrorWarnsOfHazards(t *testing.T) {
 		must(t, err)
 		tables, _, err := p.Check(t.Context())
 		must(t, err)
-		hazards, err := p.Hazards(t.Context())
+		hazards, err := p.TableWarnings(t.Context())
 		must(t, err)
 		for _, got := range []string{tables[0].Warning, strings.Join(hazards, "")} {
 			if !strings.Contains(got, want) || want == "" && got != "" {

@@ -53,11 +53,11 @@ func (p *Pipeline) deviationsOf(in *input) []string {
 
 // TableWarnings returns those that Parse cannot give, because they depend on the tables of the source.
 func (p *Pipeline) TableWarnings(ctx context.Context) ([]string, error) {
-	if p.transforms == nil && !p.narrowsInstants() {
+	if p.transforms == nil && p.routes == nil && !p.target.IsLog && !p.narrowsInstants() {
 		return nil, nil
 	}
 	tables, err := p.source.List(ctx, p.selects)
-	return p.tableWarnings(tables), err
+	return append(p.tableWarnings(tables), p.hazards(tables)...), err
 }
 
 // tableWarnings names only the first table for which an expression differs.

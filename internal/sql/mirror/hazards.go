@@ -1,11 +1,12 @@
 package mirror
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
 )
 
 const (
@@ -54,16 +55,8 @@ func (p *Pipeline) hazardsOf(n *plan, foldsKeys bool) (all []string) {
 	return all
 }
 
-// Hazards returns those warnings of Check about tables that need only the source. It asks no server for a plain copy
-// into tables.
-func (p *Pipeline) Hazards(ctx context.Context) (warnings []string, _ error) {
-	if !p.target.IsLog && p.routes == nil && p.transforms == nil {
-		return nil, nil
-	}
-	tables, err := p.source.List(ctx, p.selects)
-	if err != nil {
-		return nil, err
-	}
+// hazards returns those that are known without the target.
+func (p *Pipeline) hazards(tables []*dblog.Definition) (warnings []string) {
 	names, sources := p.byTarget(tables)
 	for _, id := range slices.Sorted(maps.Keys(names)) {
 		if n, err := p.plan(names[id], sources[id]); err == nil { // The job reports the tables that it leaves out.
@@ -72,7 +65,7 @@ func (p *Pipeline) Hazards(ctx context.Context) (warnings []string, _ error) {
 			}
 		}
 	}
-	return warnings, nil
+	return warnings
 }
 
 func joinNotes(notes ...string) string {
