@@ -43,6 +43,9 @@ type JobGraph struct {
 	Schemes []string `json:"schemes,omitempty"`
 	// EncryptsS3 says that the program has an S3 client that follows the options for encryption. Not part of the hash.
 	EncryptsS3 bool `json:"encryptsS3,omitempty"`
+	// UndoesRenames says that the program finds a field of its state by a former name too, as a rollback needs. Not
+	// part of the hash.
+	UndoesRenames bool `json:"undoesRenames,omitempty"`
 	// Lineage has the operators in the order of the program, or none in earlier releases. Not part of the hash.
 	Lineage []Origin `json:"lineage,omitempty"`
 	// Warnings are findings that do not stop the job, such as a stateful operator without a uid.

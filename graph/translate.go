@@ -143,7 +143,7 @@ func (t *translation) chain() {
 // build makes the vertices, upstream before downstream. Without early inputs, that is the order of their heads.
 func (t *translation) build() *Compiled {
 	job := &JobGraph{Version: FormatVersion, Name: t.sg.Name, Config: t.sg.Config, Warnings: t.warnings}
-	job.Lineage = t.lineage
+	job.Lineage, job.UndoesRenames = t.lineage, true
 	c := &Compiled{Job: job, Chains: map[core.VertexID]*Chain{}}
 	vertexOf := make([]int, len(t.sg.Nodes)) // by head
 	var chains []*Chain

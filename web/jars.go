@@ -378,7 +378,9 @@ func (s *Server) runJar(ctx context.Context, q *query) (any, error) {
 	if err := s.storeJar(ctx, j); err != nil {
 		return nil, err
 	}
-	if err := s.submitGraph(ctx, q, g); err != nil {
+	planned := slices.Clip(g.Warnings)
+	warnings, err := s.submitGraph(ctx, q, g)
+	if err != nil {
 		if core.KindOf(err) == core.AlreadyExists {
 			return nil, status(http.StatusBadRequest, "%s", err.Error())
 		}
@@ -387,7 +389,7 @@ func (s *Server) runJar(ctx context.Context, q *query) (any, error) {
 	return struct {
 		rest.JarRunResult
 		Warnings []string `json:"warnings,omitempty"`
-	}{rest.JarRunResult{JobID: g.ID}, g.Warnings}, nil
+	}{rest.JarRunResult{JobID: g.ID}, append(planned, warnings...)}, nil
 }
 
 // storeJar copies an uploaded program into the blob store, from which jobs are deployed.

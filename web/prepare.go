@@ -2,6 +2,8 @@ package web
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/change"
@@ -20,6 +22,28 @@ func (s *Server) plannedForRestore(ctx context.Context, g *graph.JobGraph) (*gra
 	}
 	from := &checkpoint.Metadata{CheckpointMetadata: meta, URL: g.Restore.Path}
 	return s.prepare(ctx, change.Request{Entry: change.Submission, Checkpoint: from}, g)
+}
+
+// previewTimeout bounds the reading of a snapshot for warnings alone.
+const previewTimeout = 10 * time.Second
+
+// restoreWarnings names the fields that the snapshot of g loses, unless its client has done so. Whether the job can
+// start is left to its JobMaster, which also waits for storage that does not answer.
+func (s *Server) restoreWarnings(ctx context.Context, g *graph.JobGraph) []string {
+	if g.Restore.Path == "" || s.cfg.ReadCheckpoint == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
+	defer cancel()
+	var v change.Verdict
+	meta, err := s.cfg.ReadCheckpoint(ctx, g.Restore.Path)
+	if err == nil {
+		v, err = change.Judge(meta, g, change.Terms{})
+	}
+	if err != nil {
+		return []string{"the snapshot could not be read at submission: flink-go check tells whether it loses fields"}
+	}
+	return slices.DeleteFunc(v.DroppedFields(), func(text string) bool { return slices.Contains(g.Warnings, text) })
 }
 
 // prepare is change.Prepare for a program that the cluster has stored.

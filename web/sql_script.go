@@ -102,19 +102,28 @@ func (s *Server) checkRollback(ctx context.Context, q *query) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	previous, err := s.previousGraph(ctx, j.ID)
+	if err != nil {
+		return nil, err
+	}
+	return s.reportState(ctx, j.Graph, previous, true)
+}
+
+// previousGraph returns the version to which a rollback would return.
+func (s *Server) previousGraph(ctx context.Context, job core.JobID) (*graph.JobGraph, error) {
 	stored, previous := new(pb.RegisteredJob), new(graph.JobGraph)
 	if s.cfg.Registry != nil {
-		if _, err := registry.Get(ctx, s.cfg.Registry, registry.JobKey(j.ID), stored); err != nil {
+		if _, err := registry.Get(ctx, s.cfg.Registry, registry.JobKey(job), stored); err != nil {
 			return nil, err
 		}
 	}
 	if stored.GetPrevious() == nil {
-		return nil, status(http.StatusConflict, "Job %s has no previous version: it was never upgraded.", j.ID)
+		return nil, status(http.StatusConflict, "Job %s has no previous version: it was never upgraded.", job)
 	}
 	if err := json.Unmarshal(stored.GetPrevious().GetJobGraph(), previous); err != nil {
-		return nil, core.E("read previous version of job", core.Internal, j.ID.String(), err)
+		return nil, core.E("read previous version of job", core.Internal, job.String(), err)
 	}
-	return s.reportState(ctx, j.Graph, previous, true)
+	return previous, nil
 }
 
 // reportState says what a switch to another graph would do with the state of a job.

@@ -205,10 +205,14 @@ func (s *Server) submit(ctx context.Context, q *query) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.submitGraph(ctx, q, g); err != nil {
+	warnings, err := s.submitGraph(ctx, q, g)
+	if err != nil {
 		return nil, err
 	}
-	return answer{http.StatusAccepted, rest.Submitted{JobURL: "/jobs/" + g.ID.String()}}, nil
+	return answer{http.StatusAccepted, struct {
+		rest.Submitted
+		Warnings []string `json:"warnings,omitempty"`
+	}{rest.Submitted{JobURL: "/jobs/" + g.ID.String()}, warnings}}, nil
 }
 
 // receiveJob reads a multipart body whose part "request" names the files: our JobGraph, and the program unless the
@@ -339,20 +343,26 @@ func (s *Server) storeProgram(ctx context.Context, f *uploaded) error {
 	return s.cfg.Blobs.Adopt(ctx, f.path, f.key)
 }
 
-func (s *Server) submitGraph(ctx context.Context, q *query, g *graph.JobGraph) error {
+// submitGraph returns the warnings that it has added to those of the graph.
+func (s *Server) submitGraph(ctx context.Context, q *query, g *graph.JobGraph) ([]string, error) {
 	g, err := s.plannedForRestore(ctx, g)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	warnings := s.restoreWarnings(ctx, g)
+	for _, w := range warnings {
+		s.log.Warn("restore has a warning", "job", g.ID, "warning", w)
+	}
+	g.Warnings = append(g.Warnings, warnings...)
 	b, err := json.Marshal(g)
 	if err != nil {
-		return core.E("submit job", core.Internal, g.ID.String(), err)
+		return nil, core.E("submit job", core.Internal, g.ID.String(), err)
 	}
 	if _, err := s.cfg.Dispatcher.SubmitJob(ctx, &pb.SubmitJobRequest{JobGraph: b}); err != nil {
-		return err
+		return nil, err
 	}
 	s.log.Info("job submitted by REST", "job", g.ID, "name", show(g.Name), "from", show(q.req.RemoteAddr))
-	return nil
+	return warnings, nil
 }
 
 // blob reports whether the JobManager has a program, so that a client need not send it.

@@ -66,9 +66,9 @@ func (s *Server) switchVersion(
 	if in.AllowNonRestored, err = strconv.ParseBool(text); err != nil {
 		return nil, invalid("Cannot resolve query parameter (allowNonRestoredState) from value %q: expected true or false", show(text))
 	}
-	accepted := answer{http.StatusAccepted, rest.Triggered{ID: in.GetTriggerId()}}
+	triggered := rest.Triggered{ID: in.GetTriggerId()}
 	if s.isKnownTrigger(ctx, id, in.GetTriggerId()) {
-		return accepted, nil
+		return answer{http.StatusAccepted, triggered}, nil
 	}
 	j, err := s.rescalable(ctx, q)
 	if err != nil {
@@ -80,12 +80,31 @@ func (s *Server) switchVersion(
 	if err := complete(j.Graph, in); err != nil {
 		return nil, err
 	}
+	warnings := s.droppedFields(ctx, j.Graph, in)
 	if _, err := s.cfg.Dispatcher.UpgradeJob(ctx, in); err != nil {
 		return nil, err
 	}
 	s.log.Info("job upgrade requested by REST", "job", id, "rollback", len(in.GetJobGraph()) == 0,
 		"trigger", in.GetTriggerId(), "from", show(q.req.RemoteAddr))
-	return accepted, nil
+	return answer{http.StatusAccepted, struct {
+		rest.Triggered
+		Warnings []string `json:"warnings,omitempty"`
+	}{triggered, warnings}}, nil
+}
+
+// droppedFields returns the warnings about the fields that a job's state loses in an upgrade or a rollback.
+func (s *Server) droppedFields(ctx context.Context, running *graph.JobGraph, in *pb.UpgradeJobRequest) []string {
+	var err error
+	next := new(graph.JobGraph)
+	if len(in.GetJobGraph()) == 0 {
+		next, err = s.previousGraph(ctx, running.ID)
+	} else {
+		err = json.Unmarshal(in.GetJobGraph(), next)
+	}
+	if err != nil { // Mostly there is no previous version, which the Dispatcher then refuses.
+		return []string{"the job's warnings will tell whether its state loses fields: " + err.Error()}
+	}
+	return change.DroppedFields(running, next)
 }
 
 func checkOutsideCatalog(job *graph.JobGraph) error {

@@ -50,6 +50,7 @@ func (r *role) connect() (_ *rest.Client, options rest.Options, err error) {
 		return nil, options, err
 	}
 	options.Header = rest.HeaderOf(os.Environ())
+	options.Warn = func(text string) { _, _ = fmt.Fprintln(os.Stderr, "warning:", failureLine(text)) }
 	client, err := rest.New(r.rest, options)
 	return client, options, err
 }

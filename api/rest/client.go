@@ -66,6 +66,10 @@ type Options struct {
 	// GetTLS, if not nil, replaces TLS. It is called for each connection, so the trusted authorities may change. It must
 	// return a configuration or an error.
 	GetTLS func() (*tls.Config, error)
+
+	// Warn, if not nil, is called with each warning in the answer to a submission, an upgrade or a rollback, such as
+	// one about the fields that its state loses.
+	Warn func(text string)
 }
 
 // Client talks to a JobManager, or to several that stand in for each other: any of them takes any request. Every method returns a
@@ -82,6 +86,7 @@ type Client struct {
 	patience time.Duration // memberPatience or alonePatience
 	maxBody  int64
 	http     *http.Client
+	warn     func(string) // may be nil
 }
 
 // New makes a client for an address, "host:port" or "http(s)://host:port/prefix", or for a list of them with commas between.
@@ -95,6 +100,7 @@ func New(address string, o Options) (*Client, error) {
 		bases = append(bases, *base)
 	}
 	c := &Client{bases: bases, token: o.GetToken, header: o.Header, retryFor: o.RetryFor, patience: memberPatience, maxBody: o.MaxAnswer, http: o.HTTP}
+	c.warn = o.Warn
 	if c.token == nil {
 		c.token = func() string { return o.Token }
 	}

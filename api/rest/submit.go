@@ -105,8 +105,7 @@ func (c *Client) sendJob(ctx context.Context, r request, job *graph.JobGraph, pr
 	}
 	submit := func(parts []part) error {
 		r.body, r.kind = multipartBody(parts)
-		_, err := call[struct{}](ctx, c, r)
-		return err
+		return c.callAndWarn(ctx, r)
 	}
 	if has {
 		if err := submit(parts); core.KindOf(err) != core.NotFound {

@@ -77,8 +77,7 @@ func (c *Client) TriggerUpgrade(ctx context.Context, next *graph.JobGraph, progr
 // TriggerRollback switches a job to its previous version. It returns the ID of the operation, of which Upgrade tells.
 func (c *Client) TriggerRollback(ctx context.Context, job core.JobID, o UpgradeOptions) (string, error) {
 	r, trigger := o.request("roll back job", job, "/rollback")
-	_, err := call[Triggered](ctx, c, r)
-	return trigger, err
+	return trigger, c.callAndWarn(ctx, r)
 }
 
 // StateReport says what a switch to another version would do with the state of a job.

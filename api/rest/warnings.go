@@ -27,3 +27,14 @@ func (c *Client) Warnings(ctx context.Context, job core.JobID) ([]Warning, error
 	all, err := get[JobWarnings](ctx, c, "get warnings of job", job.String(), jobPath(job, "/warnings"), nil)
 	return all.Warnings, err
 }
+
+// callAndWarn sends a request, and passes the warnings in its answer to Options.Warn.
+func (c *Client) callAndWarn(ctx context.Context, r request) error {
+	answer, err := call[struct{ Warnings []string }](ctx, c, r)
+	if c.warn != nil {
+		for _, text := range answer.Warnings {
+			c.warn(text)
+		}
+	}
+	return err
+}

@@ -44,6 +44,9 @@ func newApplication(a *app) *cobra.Command {
 				return errors.New(describeApplication(&status))
 			}
 			a.say("%s", describeApplication(&status))
+			if status.State == rest.ApplicationDeployed {
+				a.warnOfVersion(c.Context(), client, status.Job, true)
+			}
 			return nil
 		},
 	}

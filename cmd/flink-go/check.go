@@ -279,6 +279,9 @@ func outcomes(states []compat.State, allowNonRestored bool) []compat.State {
 			s.Details = append(slices.Clone(s.Details), "would be dropped with --allowNonRestoredState")
 		} else if s.Outcome == compat.Empty && !allowNonRestored {
 			s.Details = append(slices.Clone(s.Details), "needs --allowNonRestoredState")
+		} else if s.NeedsConsent && !allowNonRestored {
+			s.Outcome = compat.Refused
+			s.Details = append(slices.Clone(s.Details), "would be accepted with --allowNonRestoredState")
 		}
 	}
 	return states

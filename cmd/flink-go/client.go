@@ -80,7 +80,7 @@ func (a *app) connect(c *conf.Config, address string) (*rest.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Header = rest.HeaderOf(a.environ)
+	o.Header, o.Warn = rest.HeaderOf(a.environ), a.warnOnce
 	if o.GetTLS != nil && a.expiring != nil {
 		o.GetTLS = a.expiring.observe(o.GetTLS)
 	}

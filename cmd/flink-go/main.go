@@ -71,6 +71,8 @@ type app struct {
 	notFound error            // why there is none although -t names one
 	sought   target           // the one that was looked for
 	archives *archives.Server // answers in place of a cluster that has ended; nil: none does
+
+	warned []string // see warnOnce
 }
 
 // usageError is a mistake in the command line.

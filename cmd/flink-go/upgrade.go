@@ -120,6 +120,9 @@ func newRollback(a *app) *cobra.Command {
 			if err == nil {
 				err = a.awaitSwitch(ctx, client, "roll back job", id, trigger, how.detached)
 			}
+			if err == nil && !how.detached {
+				a.warnOfVersion(ctx, client, id, false)
+			}
 			if err != nil && returnsToScript(ctx, client, id) {
 				return fmt.Errorf("%w\nIf the state does not fit, compute it again with the old script: "+
 					"flink-go upgrade --refill %s <old.sql>", withoutEcho(err), id)
@@ -228,13 +231,7 @@ func (a *app) upgrade(ctx context.Context, id core.JobID, args []string, f runFl
 	if err := a.awaitSwitch(ctx, client, "upgrade job", id, trigger, how.detached); err != nil || how.detached {
 		return err
 	}
-	// Only the cluster has both graphs. A per-job cluster may have ended with the job, and then there is no answer.
-	warnings, _ := client.Warnings(ctx, id)
-	for _, w := range warnings {
-		if w.Reason == "plan" && !slices.Contains(next.Warnings, w.Text) {
-			_, _ = fmt.Fprintln(a.err, "warning:", printable(w.Text))
-		}
-	}
+	a.warnOfVersion(ctx, client, id, true)
 	return nil
 }
 
@@ -287,7 +284,7 @@ func (a *app) planUpgrade(
 		return nil, "", err
 	}
 	for _, w := range g.Warnings {
-		_, _ = fmt.Fprintln(a.err, "warning:", w)
+		a.warnOnce(w)
 	}
 	g.Program.Args, g.Program.Env = args[1:], map[string][]byte{}
 	names, _ := lookupEnv(environ, envForward)

@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/graph/keyed"
 	"github.com/flink-go/flink-go/graph/snapshot"
+	"github.com/flink-go/flink-go/internal/engine/serde"
 	backend "github.com/flink-go/flink-go/internal/engine/state"
 )
 
@@ -52,6 +53,11 @@ type State struct {
 	Details []string `json:"details,omitempty"`
 	// Line is the related line of a SQL script, or 0.
 	Line int `json:"line,omitempty"`
+	// DroppedFields has the paths of the fields whose values a migration loses.
+	DroppedFields []string `json:"droppedFields,omitempty"`
+	// NeedsConsent says that the state can be restored, but that the edit looks like a mistake, which Details name. The
+	// restore must allow non-restored state.
+	NeedsConsent bool `json:"needsConsent,omitempty"`
 }
 
 func (s State) String() string {
@@ -84,11 +90,22 @@ func (r *Report) Err(allowNonRestored bool) error {
 			errs = append(errs, errors.New(s.String()))
 		case s.Outcome == Dropped && !allowNonRestored:
 			errs = append(errs, fmt.Errorf("%v: the program does not have it any more; allow state that is not restored, if that is meant", s))
-		case s.Outcome == Empty && !allowNonRestored:
+		case (s.Outcome == Empty || s.NeedsConsent) && !allowNonRestored:
 			errs = append(errs, fmt.Errorf("%v: allow state that is not restored, if that is meant", s))
 		}
 	}
 	return errors.Join(errs[:min(len(errs), most)]...)
+}
+
+// DroppedFields returns a warning for each state that loses fields.
+func (r *Report) DroppedFields() (warnings []string) {
+	for _, s := range r.States {
+		if len(s.DroppedFields) > 0 {
+			loss := backend.DroppedFields(s.Name, s.DroppedFields)
+			warnings = append(warnings, fmt.Sprintf("operator %q: %s", s.Operator, loss))
+		}
+	}
+	return warnings
 }
 
 // Count returns how many states have an outcome.
@@ -114,6 +131,7 @@ func Check(was []Operator, job *graph.JobGraph) *Report {
 		op.Sections = slices.DeleteFunc(slices.Clone(op.Sections), isTaskSection)
 		seen[op.ID] = true
 		c := &comparison{report: r, name: cmp.Or(op.UID, op.Name, op.ID.String()), id: op.ID.String(), before: op.Name}
+		c.undoesRenames = job.UndoesRenames
 		v, now := vertexOf(job, op.ID)
 		switch {
 		case len(op.Sections) == 0, now == nil && Disposable(op.Sections):
@@ -172,6 +190,8 @@ type comparison struct {
 	report   *Report
 	name, id string
 	before   string // the operator's name in the checkpoint
+
+	undoesRenames bool // see graph.JobGraph
 }
 
 func (c *comparison) add(state, kind string, o Outcome, details ...string) {
@@ -246,14 +266,16 @@ func (c *comparison) internalSection(was, is snapshot.Section, declared bool, no
 		return // it is empty, or is checked elsewhere
 	}
 	before, after := snapshot.SettingsOf(was), snapshot.SettingsOf(is)
-	schema, wanted := schemaOf(was), schemaOf(is)
+	schemas, wanted := schemasOf(was), schemasOf(is)
 	switch {
 	case !declared && strings.HasPrefix(was.Name, attachedPrefix):
 		c.add(was.Name[len(attachedPrefix):], string(was.Kind), c.undeclared(now))
 	case !declared:
 		c.add(was.Name, string(was.Kind), Dropped)
-	case schema != nil && wanted != nil:
-		c.state(&keyed.State{Name: was.Name, Value: schema}, &keyed.State{Value: wanted})
+	case len(schemas) > 0 && len(schemas) == len(wanted):
+		for i := range schemas {
+			c.state(&keyed.State{Name: was.Name, Value: schemas[i]}, &keyed.State{Value: wanted[i]})
+		}
 	case before != "" && after != "" && before != after:
 		c.add(was.Name, string(was.Kind), Refused, fmt.Sprintf("there are open %s, and they are %s now: give the operator another uid", before, after))
 	case timeLimitOf(is) < timeLimitOf(was):
@@ -266,15 +288,19 @@ func (c *comparison) internalSection(was, is snapshot.Section, declared bool, no
 	}
 }
 
-// schemaOf returns the record schema in the Meta of an operator's internal section, or nil if there is none.
-func schemaOf(s snapshot.Section) *codec.Schema {
+// schemasOf returns the record schemas in the Meta of an operator's internal section: one, one per input, or none.
+func schemasOf(s snapshot.Section) []*codec.Schema {
 	var m struct {
-		Schema *codec.Schema `json:"schema"`
+		Schema  *codec.Schema   `json:"schema"`
+		Schemas []*codec.Schema `json:"schemas"`
 	}
 	if json.Unmarshal(s.Meta, &m) != nil {
 		return nil
 	}
-	return m.Schema
+	if m.Schema != nil {
+		return []*codec.Schema{m.Schema}
+	}
+	return m.Schemas
 }
 
 // timeLimitOf returns the time limit in the Meta of an internal section, which may rise but not fall, or 0.
@@ -341,13 +367,19 @@ func (c *comparison) section(was, now *stateGroup) {
 }
 
 func (c *comparison) state(was, now *keyed.State) {
+	if !c.undoesRenames {
+		serde.ForgetFormerNames(was.Entry)
+		serde.ForgetFormerNames(was.Value)
+	}
 	result := keyed.Compatible(was, now)
 	kind := string(now.Kind)
 	switch {
 	case result.Err() != nil:
 		c.add(was.Name, kind, Refused, texts(result.Refused)...)
 	case len(result.Changes) > 0:
-		c.add(was.Name, kind, Migrated, texts(result.Changes)...)
+		c.add(was.Name, kind, Migrated, texts(slices.Concat(result.Changes, result.Suspected))...)
+		added := &c.report.States[len(c.report.States)-1]
+		added.DroppedFields, added.NeedsConsent = result.Dropped, len(result.Suspected) > 0
 	default:
 		c.add(was.Name, kind, Kept)
 	}

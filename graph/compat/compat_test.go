@@ -186,7 +186,10 @@ func jobOf(p program, t interface{ Fatal(...any) }, maxParallelism int) *graph.J
 	for _, s := range b.Declared() {
 		states = append(states, graph.State{Kind: string(s.Kind), Name: s.Name, Meta: s.Meta})
 	}
-	return &graph.JobGraph{Vertices: []graph.JobVertex{{MaxParallelism: maxParallelism, Operators: []graph.Operator{{ID: op, UID: "counter", Stateful: true, States: states}}}}}
+	return &graph.JobGraph{UndoesRenames: true, Vertices: []graph.JobVertex{{
+		MaxParallelism: maxParallelism,
+		Operators:      []graph.Operator{{ID: op, UID: "counter", Stateful: true, States: states}},
+	}}}
 }
 
 // `flink-go check` accepts a checkpoint if and only if the restore succeeds.

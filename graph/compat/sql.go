@@ -80,9 +80,11 @@ func (j *sqlJob) explain(uid string, c *comparison, found []State, sections []sn
 	case now == nil && j.replaced[uid] && !inFlight:
 		return nil
 	case now == nil && j.replaced[uid]:
-		return []State{{was.Title, c.id, "records in flight", string(snapshot.Channel), Refused, []string{
-			"only a job with unaligned checkpoints still has this materializer: SET " +
-				"'execution.checkpointing.unaligned.enabled' = 'true', or begin with a savepoint"}, 0}}
+		return []State{{
+			Operator: was.Title, ID: c.id, Name: "records in flight", Kind: string(snapshot.Channel), Outcome: Refused,
+			Details: []string{"only a job with unaligned checkpoints still has this materializer: SET " +
+				"'execution.checkpointing.unaligned.enabled' = 'true', or begin with a savepoint"},
+		}}
 	case now == nil:
 		for i := range found {
 			found[i].Operator = was.Title
@@ -91,7 +93,9 @@ func (j *sqlJob) explain(uid string, c *comparison, found []State, sections []sn
 	}
 	var all []State
 	for _, f := range j.Check(uid) {
-		all = append(all, State{now.Title, c.id, f.State, "", Outcome(f.Outcome), f.Details, now.Line})
+		all = append(all, State{
+			Operator: now.Title, ID: c.id, Name: f.State, Outcome: Outcome(f.Outcome), Details: f.Details, Line: now.Line,
+		})
 	}
 	for _, s := range found {
 		s.Operator, s.Line = now.Title, now.Line
@@ -128,7 +132,9 @@ func (j *sqlJob) withTables(states []State) []State {
 		states = slices.DeleteFunc(states, func(s State) bool {
 			return f.Role == sqlstate.Source && s.ID == id && (s.Outcome == Kept || f.Outcome == sqlstate.Refused)
 		})
-		added = append(added, State{f.Title, id, f.State, "", Outcome(f.Outcome), f.Details, f.Line})
+		added = append(added, State{
+			Operator: f.Title, ID: id, Name: f.State, Outcome: Outcome(f.Outcome), Details: f.Details, Line: f.Line,
+		})
 	}
 	return append(states, added...)
 }
@@ -156,7 +162,9 @@ func (j *sqlJob) judge(r *Report) {
 		r.Result = Incomplete
 	}
 	for _, f := range g.Notes {
-		r.States = append(r.States, State{f.Title, "", f.State, "", Outcome(f.Outcome), f.Details, f.Line})
+		r.States = append(r.States, State{
+			Operator: f.Title, Name: f.State, Outcome: Outcome(f.Outcome), Details: f.Details, Line: f.Line,
+		})
 	}
 }
 

@@ -18,7 +18,8 @@ var decisions = []struct{ pkg, names, users string }{
 	{"runtime/checkpoint", "Match", changePackage + " runtime/jobmaster internal/control/joined"},
 	{"runtime/checkpoint", "DropInFlight", changePackage + " internal/control/joined"},
 	{"runtime/checkpoint", "CanRefill", editPackage + " internal/control/joined"},
-	{"graph/compat", "Check", "runtime/checkpoint internal/sql/sqltest"}, // The jobs of sql test store no checkpoint.
+	// The jobs of sql test store no checkpoint.
+	{"graph/compat", "Check", changePackage + " runtime/checkpoint internal/sql/sqltest"},
 	{"internal/control/lineage", "IDs RestoredIDs", changePackage},
 	{"internal/control/lineage", "Verify", "runtime/checkpoint"},
 	{changePackage, "SQLOfCheckpoint SQLOfJob", editPackage},

@@ -130,7 +130,7 @@ func stateErrors(
 	dropped = map[string]bool{}
 	for _, s := range report.States {
 		dropped[s.ID] = dropped[s.ID] || s.Outcome == compat.Dropped && s.Name == ""
-		lost := s.Outcome == compat.Dropped && s.Name != "" || s.Outcome == compat.Empty
+		lost := s.Outcome == compat.Dropped && s.Name != "" || s.Outcome == compat.Empty || s.NeedsConsent
 		if s.Outcome == compat.Refused || lost && !allowNonRestored {
 			faults = append(faults, s)
 		}

@@ -96,6 +96,8 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 			fault("%v: the job does not declare it any more; declare it, or allow state that is not restored (--allowNonRestoredState)", s)
 		case s.Outcome == compat.Empty:
 			fault("%v: if that is meant, allow it with --allowNonRestoredState", s)
+		case s.NeedsConsent:
+			fault("%v; to go ahead as it is, allow it with --allowNonRestoredState", s)
 		default:
 			fault("%v", s)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/control/change"
 	"github.com/flink-go/flink-go/internal/control/lineage"
 	"github.com/flink-go/flink-go/internal/control/rescale"
 	"github.com/flink-go/flink-go/internal/control/staging"
@@ -25,7 +26,8 @@ func (d *Dispatcher) successorOf(
 	if op == opUpgrade {
 		known := len(next.Warnings)
 		next = rescale.Carry(job, next)
-		if doubts := lineage.Warnings(job, next); doubts != nil {
+		doubts := append(lineage.Warnings(job, next), change.DroppedFields(job, next)...)
+		if doubts != nil {
 			warned := *next
 			warned.Warnings = slices.Concat(next.Warnings, doubts)
 			next = &warned

@@ -3,6 +3,7 @@ package change
 import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/compat"
+	"github.com/flink-go/flink-go/internal/control/lineage"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
@@ -34,4 +35,17 @@ func Judge(meta *pb.CheckpointMetadata, next *graph.JobGraph, t Terms) (v Verdic
 	}
 	v.UsesConsent = v.Refusal == nil && t.Consent && checkpoint.Match(meta, next, false) != nil
 	return v, nil
+}
+
+// DroppedFields returns a warning for each state of a running job that loses fields in the next version. It goes by the
+// states that the two declare, and so needs no checkpoint.
+func DroppedFields(running, next *graph.JobGraph) []string {
+	var was []compat.Operator
+	for _, op := range lineage.Of(running) {
+		was = append(was, compat.Operator{
+			ID: op.ID, UID: op.UID, Name: op.Name, Sections: op.Sections,
+			MaxParallelism: running.Vertices[op.Vertex].MaxParallelism,
+		})
+	}
+	return compat.Check(was, next).DroppedFields()
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/graph/snapshot"
 )
 
 // Operator is what a checkpoint or a graph says about an operator.
@@ -22,13 +23,19 @@ type Operator struct {
 	UID, Name string
 	Vertex    int // equal for chained operators
 	Stateful  bool
+	Sections  []snapshot.Section // that describe its state
 }
 
 // Of lists the operators of a job. Those that may have state count as stateful.
 func Of(job *graph.JobGraph) (all []Operator) {
 	for i := range job.Vertices {
 		for _, op := range job.Vertices[i].Operators {
-			all = append(all, Operator{op.ID, op.UID, op.Name, i, op.Stateful || op.Coordinated || len(op.States) > 0})
+			o := Operator{ID: op.ID, UID: op.UID, Name: op.Name, Vertex: i}
+			o.Stateful = op.Stateful || op.Coordinated || len(op.States) > 0
+			for _, s := range op.States {
+				o.Sections = append(o.Sections, snapshot.Section{Kind: snapshot.Kind(s.Kind), Name: s.Name, Meta: s.Meta})
+			}
+			all = append(all, o)
 		}
 	}
 	return all

@@ -125,7 +125,7 @@ func (c *RuntimeContext) Gauge(name string, value func() float64) {
 // OperatorState is this subtask's operator state, for the handles of package state.
 func (c *RuntimeContext) OperatorState() *operatorstate.Operator {
 	if c.states == nil {
-		c.states = operatorstate.New(c.Context)
+		c.states = operatorstate.New(c.Context, c.op.Log)
 		c.states.Restore(c.op.Restored, c.op.Subtask, c.op.Parallelism)
 	}
 	return c.states

@@ -5,6 +5,7 @@ package operatorstate
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/flink-go/flink-go/graph/codec"
@@ -30,6 +31,7 @@ type Operator struct {
 	states []operatorState
 	opened bool
 	task   func() context.Context // nil outside a task
+	log    *slog.Logger           // nil outside a task
 
 	from                 *snapshot.Restored // nil: nothing
 	subtask, parallelism int
@@ -37,7 +39,9 @@ type Operator struct {
 }
 
 // New returns an empty Operator, whose states are tracked in the memory of the task that has a context.
-func New(task func() context.Context) *Operator { return &Operator{task: task} }
+func New(task func() context.Context, log *slog.Logger) *Operator {
+	return &Operator{task: task, log: log}
+}
 
 // Track returns the Tally for the elements of a state.
 func Track(o *Operator, name string) tally.Tally {

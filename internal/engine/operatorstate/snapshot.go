@@ -249,14 +249,14 @@ func (o *Operator) take(s *operatorState) error {
 		return fmt.Errorf("state %q was %s in the checkpoint and is %s in the program: give it another name", s.Name, r.kind, s.Redistribution)
 	}
 	for i := range r.pieces {
-		if err := s.takePiece(&r.pieces[i]); err != nil {
+		if err := o.takePiece(s, &r.pieces[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *operatorState) takePiece(r *restoredPiece) error {
+func (o *Operator) takePiece(s *operatorState, r *restoredPiece) error {
 	var was Meta
 	if err := json.Unmarshal(r.section.Meta, &was); err != nil {
 		return fmt.Errorf("state %q: restored description: %w", s.Name, err)
@@ -267,6 +267,10 @@ func (s *operatorState) takePiece(r *restoredPiece) error {
 	decode, err := s.bound.Decoder(&was)
 	if err != nil {
 		return fmt.Errorf("state %q: %w", s.Name, err)
+	}
+	changes := codec.Compatible(was.Value, s.Value)
+	if err := backend.JudgeFields(s.Name, changes, o.from.AllowNonRestored, o.log); err != nil {
+		return err
 	}
 	for _, e := range r.elements {
 		if err := decode(e.payload); err != nil {

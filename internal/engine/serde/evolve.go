@@ -13,7 +13,7 @@ import (
 // side by side, once: with the Go type of the new one the walk makes what reads the old bytes into it, without one it
 // only says what would change. So what Compatible accepts can be read.
 //
-//	fields      matched by name, or by a name that they had before; added ones are zero, removed ones are skipped
+//	fields      matched by name, or by a former name of either side; added ones are zero, removed ones are skipped
 //	numbers     may become wider, never narrower: int32 to int64, uint16 to int32, float32 to float64
 //	structs     may change their Go name; so may all types but those with methods of their own. One field at least stays
 //	all others  stay what they are; what slices, arrays, pointers and maps hold may change by these rules
@@ -27,6 +27,10 @@ type Compatibility struct {
 	Changes []Change
 	// Refused is why they cannot be read, empty if they can.
 	Refused []Change
+	// Dropped has the paths of the fields whose values are lost.
+	Dropped []string
+	// Suspected are those of them that look renamed or moved, because a field of their type is new.
+	Suspected []Change
 }
 
 // Change is a difference between two types.
@@ -62,6 +66,7 @@ func compatible(was, now *Schema, key bool) Compatibility {
 		return e.Compatibility
 	}
 	e.walk(&located{s: was}, &located{s: now}, nil, now.String(), key)
+	e.reportLosses()
 	return e.Compatibility
 }
 
@@ -219,6 +224,8 @@ type evolution struct {
 	compiler *compiler // nil: nothing is to be made
 	known    map[pair]*conversion
 	skips    map[*Schema]*conversion
+
+	removed, added []unmatched
 }
 
 // pair is what was walked, or is being walked.
@@ -377,6 +384,7 @@ func (e *evolution) walkStruct(c *conversion, was, now *located, t reflect.Type,
 				e.refuse(path+"."+old.Name, "a part of a map's key cannot be removed")
 			default:
 				e.change(path+"."+old.Name, "removed")
+				e.removed = append(e.removed, unmatched{path, old.Name, was.part(old.Type)})
 			}
 			if e.compiler != nil {
 				steps[i].conversion = e.skip(was.part(old.Type))
@@ -402,6 +410,7 @@ func (e *evolution) walkStruct(c *conversion, was, now *located, t reflect.Type,
 	for j := range now.s.Fields {
 		if f := &now.s.Fields[j]; f.Name != "_" && !slices.Contains(to, j) {
 			e.change(path+"."+f.Name, "added: it is zero")
+			e.added = append(e.added, unmatched{path, f.Name, now.part(f.Type)})
 		}
 	}
 	if t != nil {
@@ -416,23 +425,20 @@ func named(s *Schema) bool {
 
 // match returns, for each field that there was, the one that takes its value, -1 if none does.
 func match(was, now []Field) []int {
-	to := make([]int, len(was))
-	taken := make([]bool, len(now))
-	for i := range was {
-		to[i] = -1
-		if was[i].Name == "_" {
-			continue
-		}
-		if j := slices.IndexFunc(now, func(f Field) bool { return f.Name == was[i].Name }); j >= 0 && !taken[j] {
-			to[i], taken[j] = j, true
-		}
-	}
-	for i := range was {
-		if to[i] >= 0 || was[i].Name == "_" {
-			continue
-		}
-		if j := slices.IndexFunc(now, func(f Field) bool { return slices.Contains(f.Was, was[i].Name) }); j >= 0 && !taken[j] {
-			to[i], taken[j] = j, true
+	to, taken := slices.Repeat([]int{-1}, len(was)), make([]bool, len(now))
+	for _, continues := range []func(old, f Field) bool{
+		func(old, f Field) bool { return f.Name == old.Name },
+		func(old, f Field) bool { return slices.Contains(f.Was, old.Name) },
+		func(old, f Field) bool { return slices.Contains(old.Was, f.Name) }, // A rollback undoes a rename.
+	} {
+		for i, old := range was {
+			if to[i] >= 0 || old.Name == "_" {
+				continue
+			}
+			j := slices.IndexFunc(now, func(f Field) bool { return continues(old, f) })
+			if j >= 0 && !taken[j] {
+				to[i], taken[j] = j, true
+			}
 		}
 	}
 	return to

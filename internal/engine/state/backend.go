@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/flink-go/flink-go/core"
@@ -57,6 +58,7 @@ type Backend struct {
 	capture        *Capture      // the snapshot that is being written, nil if there is none
 	restored       *snapshot.Restored
 	preloaded      Preloaded
+	fieldLog       *slog.Logger        // see JudgeFieldsAtLoad
 	loaded         func(number uint32) // is told the number plus one of each restored row or entry, 0 if it is dropped
 	fired          int64               // timers
 	betweenTimers  func()              // nil: none

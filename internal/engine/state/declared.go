@@ -57,6 +57,8 @@ func Compatible(was, now *State) codec.Compatibility {
 	add := func(c codec.Compatibility) {
 		all.Changes = append(all.Changes, c.Changes...)
 		all.Refused = append(all.Refused, c.Refused...)
+		all.Dropped = append(all.Dropped, c.Dropped...)
+		all.Suspected = append(all.Suspected, c.Suspected...)
 	}
 	if was.Entry != nil || now.Entry != nil {
 		add(codec.CompatibleKey(was.Entry, now.Entry))

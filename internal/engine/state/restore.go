@@ -31,6 +31,9 @@ func (b *Backend) Load() error {
 	if b.onDisk.err != nil {
 		return b.onDisk.err
 	}
+	if err := b.judgeFields(r); err != nil {
+		return err
+	}
 	if err := b.loadEarlier(r.AllowNonRestored); err != nil {
 		return err
 	}
