@@ -70,7 +70,7 @@ func (s *Server) planScript(ctx context.Context, q *query, old *graph.JobGraph) 
 		s.log.Warn("SQL script", "job", old.ID, "warning", warning)
 	}
 	p := old.Program
-	p.Settings = change.EditedSettings(p.Settings, spec.Settings, a.JobSettings, false)
+	p.Settings = change.EditedSettings(p.Settings, s.settingsOfScript(ctx, spec, a.JobSettings), a.JobSettings)
 	maps.DeleteFunc(p.Settings, isRestoreSetting)
 	g, err := s.sql.jobGraph(ctx, a.Job, p)
 	if err != nil {
@@ -78,6 +78,19 @@ func (s *Server) planScript(ctx context.Context, q *query, old *graph.JobGraph) 
 	}
 	g.ID = old.ID
 	return s.prepare(ctx, change.Request{Entry: change.Script, Running: old}, g)
+}
+
+// settingsOfScript returns the job settings of a running script, with those of its SET statements. If that can no
+// longer be planned, they are unknown, and the result resets none of them in an edit to next.
+func (s *Server) settingsOfScript(ctx context.Context, spec sqljob.Spec, next map[string]string) map[string]string {
+	script := sqljob.Script{Name: spec.Script.Name, Text: spec.Script.Text, Facts: spec.Script.Facts}
+	a, err := s.sql.answer(ctx, sqljob.Question{Script: script, Settings: spec.Settings})
+	if err == nil && a.Error == "" && a.Job != nil && a.Job.Index == spec.Index {
+		return a.JobSettings
+	}
+	initial := maps.Clone(spec.Settings)
+	maps.DeleteFunc(initial, func(key, _ string) bool { return next[key] == "" })
+	return initial
 }
 
 // checkUpgrade is POST /jobs/:jobid/script/check.

@@ -155,6 +155,7 @@ func (a *app) check(ctx context.Context, f runFlags, from string, args []string,
 	}
 	if showsEdit {
 		how.edit.states, how.edit.result, how.edit.refusal = report.States, report.Result, refused
+		how.edit.usesConsent = verdict.UsesConsent
 		if running && (report.Result != compat.Same || how.edit.has(compat.Refused)) {
 			how.edit.noRefill = f.whyNoRefill(meta)
 		}

@@ -30,13 +30,15 @@ type editReport struct {
 	result   compat.Result
 	refusal  error    // why the state cannot be restored even with consent, or nil
 	noRefill []string // why upgrade --refill would be refused
+
+	usesConsent bool // see change.Verdict; no state shows that a refill is unfinished
 }
 
 func (r *editReport) has(outcomes ...compat.Outcome) bool {
 	return slices.ContainsFunc(r.states, func(s compat.State) bool { return slices.Contains(outcomes, s.Outcome) })
 }
 
-func (r *editReport) needsConsent() bool { return r.has(compat.Dropped, compat.Empty) }
+func (r *editReport) needsConsent() bool { return r.usesConsent || r.has(compat.Dropped, compat.Empty) }
 
 // meanings complete a sentence about a script.
 var meanings = map[compat.Result]string{
@@ -74,6 +76,9 @@ func (r *editReport) verdict() string {
 func (r *editReport) costs() (lines []string) {
 	if !r.needsConsent() {
 		return nil
+	}
+	if !r.has(compat.Dropped, compat.Empty) {
+		return []string{"With consent, what is unfinished is given up, such as the differences that a refill still writes."}
 	}
 	for _, s := range r.states {
 		var cost string

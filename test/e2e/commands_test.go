@@ -38,6 +38,7 @@ var commands = map[string]func(ts *testscript.TestScript, neg bool, args []strin
 	"await":    await,
 	"running":  awaitRunning,
 	"http":     httpCmd,
+	"post":     postCmd,
 	"signal":   signal,
 	"jobid":    jobID,
 	"wordsum":  wordSum,

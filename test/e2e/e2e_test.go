@@ -258,6 +258,19 @@ func httpCmd(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 }
 
+// postCmd: post PATH FILE sends a SQL script to the REST server, which must accept it.
+func postCmd(ts *testscript.TestScript, _ bool, args []string) {
+	body, err := json.Marshal(map[string]string{"script": ts.ReadFile(args[1])})
+	ts.Check(err)
+	resp, err := http.Post("http://"+ts.Getenv("REST")+args[0], "application/json", bytes.NewReader(body))
+	ts.Check(err)
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusAccepted {
+		answer, _ := io.ReadAll(resp.Body)
+		ts.Fatalf("%s: %s", resp.Status, answer)
+	}
+}
+
 // await: await PATH REGEXP polls the REST server until the answer's body matches.
 func await(ts *testscript.TestScript, neg bool, args []string) {
 	if len(args) != 2 {

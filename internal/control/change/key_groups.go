@@ -3,6 +3,7 @@ package change
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -25,8 +26,12 @@ func keepKeyGroups(r Request, job *graph.JobGraph) (*graph.JobGraph, error) {
 	case r.Running == nil:
 		had = keyedOperators(r.Checkpoint.CheckpointMetadata)
 	default: // A graph does not say which operators have keyed state.
-		for _, op := range lineage.Of(r.Running) {
-			had[op.ID] = r.Running.Vertices[op.Vertex].MaxParallelism
+		for _, v := range r.Running.Vertices {
+			for _, op := range v.Operators {
+				if op.Stateful || r.Entry == Application { // An unchanged manifest must give the running graph.
+					had[op.ID] = v.MaxParallelism
+				}
+			}
 		}
 	}
 	var pairs []string
@@ -51,6 +56,13 @@ func keepKeyGroups(r Request, job *graph.JobGraph) (*graph.JobGraph, error) {
 	}
 	if pairs == nil {
 		return job, nil
+	}
+	// An upgrade inherits the pairs of the last one, without which further operators would differ.
+	for pair := range strings.SplitSeq(job.Program.Settings[keyGroupsSetting], ",") {
+		id, _, _ := strings.Cut(pair, ":")
+		if pair != "" && !slices.ContainsFunc(pairs, func(p string) bool { return strings.HasPrefix(p, id) }) {
+			pairs = append(pairs, pair)
+		}
 	}
 	return r.Plan(job, Setting{keyGroupsSetting, strings.Join(pairs, ",")})
 }

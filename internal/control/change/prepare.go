@@ -27,6 +27,7 @@ const (
 	Application              // the manifest of an application has changed
 	Check                    // flink-go check has had a program restore
 	Preview                  // flink-go upgrade shows what will become of the state of a SQL job
+	Table                    // the definition of a materialized table has changed
 )
 
 // rules apply in this order, and to each entry that they do not except.
@@ -34,9 +35,9 @@ var rules = []struct {
 	apply  func(Request, *graph.JobGraph) (*graph.JobGraph, error)
 	except []Entry
 }{
-	{keepPlanner, []Entry{Application, Check}},
-	{keepOperatorIDs, []Entry{Submission, Script, Preview}},
-	{keepKeyGroups, []Entry{Submission, Upgrade, Script, Check, Preview}},
+	{keepPlanner, []Entry{Check, Table}},
+	{keepOperatorIDs, []Entry{Submission, Script, Preview, Table}},
+	{keepKeyGroups, []Entry{Submission, Check}},
 }
 
 // InheritedSettings are the keys that the rules set.
@@ -91,11 +92,11 @@ func keepOperatorIDs(r Request, job *graph.JobGraph) (*graph.JobGraph, error) {
 }
 
 // EditedSettings returns those of a job after an edit has changed its definition's from before to after. The job keeps
-// the others, such as the parallelism of a rescale. With resets, it loses those that the definition no longer has.
-func EditedSettings(running, before, after map[string]string, resets bool) map[string]string {
+// the others, such as the parallelism of a rescale. It loses those that the definition no longer has.
+func EditedSettings(running, before, after map[string]string) map[string]string {
 	settings := map[string]string{}
 	maps.Copy(settings, running)
-	maps.DeleteFunc(settings, func(key, _ string) bool { return resets && before[key] != after[key] })
+	maps.DeleteFunc(settings, func(key, _ string) bool { return before[key] != after[key] })
 	for key, value := range after {
 		if value != before[key] {
 			settings[key] = value

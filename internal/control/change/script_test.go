@@ -110,7 +110,7 @@ var entries = []struct {
 }{
 	{"restore", change.Restore, false}, {"submission", change.Submission, false}, {"upgrade", change.Upgrade, true},
 	{"script", change.Script, true}, {"application", change.Application, true}, {"check", change.Check, false},
-	{"preview", change.Preview, false},
+	{"preview", change.Preview, false}, {"table", change.Table, true},
 }
 
 func TestEntries(t *testing.T) {
@@ -170,4 +170,13 @@ func (p program) prepare(t *testing.T, r change.Request, meta *checkpoint.Metada
 		return outcome + "accepted with consent"
 	}
 	return outcome + "accepted"
+}
+
+func TestEditedSettings(t *testing.T) {
+	type settings = map[string]string
+	got := change.EditedSettings(settings{"rescaled": "4", "edited": "1", "removed": "1", "given": "1"},
+		settings{"rescaled": "1", "edited": "1", "removed": "1"}, settings{"rescaled": "1", "edited": "2", "new": "1"})
+	if fmt.Sprint(got) != "map[edited:2 given:1 new:1 rescaled:4]" {
+		t.Error(got)
+	}
 }

@@ -176,7 +176,10 @@ func (p *program) planAfter(
 ) (next *graph.JobGraph, asked int, err error) {
 	overrides := map[string]string{}
 	change.PinPlanner(overrides, running)
-	plan := func(_ *graph.JobGraph, s change.Setting) (*graph.JobGraph, error) {
+	plan := func(from *graph.JobGraph, s change.Setting) (*graph.JobGraph, error) {
+		if from != nil && from.Program.Settings[change.PlannerSetting] != "" { // It may not be the last one tried.
+			overrides[change.PlannerSetting] = from.Program.Settings[change.PlannerSetting]
+		}
 		overrides[s.Key] = s.Value
 		g := new(graph.JobGraph)
 		return g, p.ask(ctx, overrides, g)

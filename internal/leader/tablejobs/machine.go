@@ -10,6 +10,7 @@ import (
 
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/catalog"
 )
 
@@ -49,6 +50,7 @@ type job struct {
 	directory   string // of its checkpoints, or "" if it has none
 	unseen      bool   // it does not run, and has had checkpoints, but the leader finds none
 
+	graph     *graph.JobGraph   // nil if it is not known
 	settings  map[string]string // of its program
 	overrides map[string]string // the setting for the parallelism of its vertices
 

@@ -81,6 +81,7 @@ func (s *Service) observe(ctx context.Context, r catalog.Run) (j job, _ error) {
 		}
 	}
 	if details.Graph != nil {
+		j.graph = details.Graph
 		j.settings, j.overrides = details.Graph.Program.Settings, rescale.AsOverrides(details.Graph)
 	}
 	// A job has no statistics until it has read its checkpoint, for which it may wait for ever.
@@ -265,8 +266,14 @@ func (s *Service) upgrade(ctx context.Context, t catalog.Table, j job) error {
 	}
 	settings := settingsOf(t)
 	maps.Copy(settings, j.settings)
-	settings = change.EditedSettings(settings, t.Job.Runtime, to.Job.Runtime, true)
+	settings = change.EditedSettings(settings, t.Job.Runtime, to.Job.Runtime)
 	g, err := s.cfg.Plan(ctx, spec, graph.Program{Settings: settings})
+	if err == nil && j.graph != nil {
+		plan := func(from *graph.JobGraph, setting change.Setting) (*graph.JobGraph, error) {
+			return s.cfg.Plan(ctx, spec, graph.Program{Settings: setting.In(from)})
+		}
+		g, err = change.Prepare(change.Request{Entry: change.Table, Running: j.graph, Plan: plan}, g)
+	}
 	if err != nil {
 		return err
 	}
