@@ -16,6 +16,8 @@ type Origin struct {
 	// Inputs has for each edge the producer's index in the Lineage, its output, and the input of this operator.
 	Inputs [][3]int `json:"inputs,omitempty"`
 	Named  bool     `json:"named,omitempty"` // the program has chosen its name
+	// Traits are digests of its functions and record types, separated by spaces. They tell operators of one name apart.
+	Traits string `json:"traits,omitempty"`
 }
 
 // IDOfUID returns the ID that derives from a UID.
@@ -54,7 +56,7 @@ func DeriveIDs(lineage []Origin) []core.OperatorID {
 // assignOperatorIDs gives each operator its derived ID, or the one that its restored state has.
 func (t *translation) assignOperatorIDs() {
 	for _, n := range t.sg.Nodes {
-		o := Origin{UID: n.UID, Verb: n.Verb, Named: n.Named}
+		o := Origin{UID: n.UID, Verb: n.Verb, Named: n.Named, Traits: n.Traits}
 		for _, e := range n.Inputs {
 			o.Inputs = append(o.Inputs, [3]int{e.Source.Index, e.Output, e.Input})
 		}

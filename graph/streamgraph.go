@@ -52,6 +52,7 @@ type StreamNode struct {
 	CleansUp         bool   // see Operator
 	Settles          bool   // see JobGraph
 	Unrepeatable     string // why a source cannot replay from a checkpointed position; "" if it can
+	Traits           string // see Origin
 	Disorder         string // see VertexScaling
 	Inputs           []StreamEdge
 	Outputs          []operator.Type // record type per output: 0 the main one, then side outputs; none for a sink

@@ -107,6 +107,7 @@ func reduce[T any](in *plan.Stream, verb string, when []When, f func(sum, v T) T
 // Aggregate adds each record to its key's accumulator and emits the results. Unlike in Reduce, the stored type can
 // differ from the record type. The aggregator's Merge is not used.
 func Aggregate[K comparable, T, A, R any](k *Keyed[K, T], agg Aggregator[T, A, R], when ...When) *Stream[Pair[K, R]] {
+	k.flow().Plan().NextCalls(agg)
 	return AggregateRef(k, agg.Ref(), when...)
 }
 
@@ -118,6 +119,7 @@ func AggregateRef[K comparable, T, A, R any](k *Keyed[K, T], agg AggregatorRef[T
 	if _, err := serde.Of(reflect.TypeFor[A]()); err != nil {
 		k.flow().Fault("Aggregate: accumulator: %v", err)
 	}
+	k.flow().Plan().NextCalls(agg)
 	out := aggregate(k.flow(), "Aggregate", when, operators.TypeOf[Pair[K, R]](), operators.Aggregate{
 		Accumulator: reflect.TypeFor[A](),
 		Add:         func(acc, v any, _ bool) { agg.Add(acc.(*A), v.(*T)) },

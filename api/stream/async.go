@@ -140,6 +140,7 @@ func Async[T, U any](s *Stream[T], c AsyncCall[T, U]) *Stream[U] {
 			return err
 		}
 	}
+	s.flow().Plan().NextCalls(c.one, c.many)
 	out := s.flow().Add(operators.Spec{
 		Verb: "Async", Output: operators.TypeOf[U](), Emits: operators.Owned, Order: operators.AnyOrder, New: call.New,
 	})

@@ -40,6 +40,7 @@ func CoMap[K comparable, A, B, U any](c *Connected[K, A, B], first func(A) U, se
 		p.Function.Second = func(v any) error { emit(second(*v.(*B))); return nil }
 	}
 	spec := operators.Spec{Verb: "CoMap", Second: c.second.flow(), Output: operators.TypeOf[U]()}
+	c.first.flow().Plan().NextCalls(first, second)
 	return (*Stream[U])(coFunctions(c.first.flow(), spec, first == nil || second == nil, bind))
 }
 
@@ -51,6 +52,7 @@ func CoFlatMap[K comparable, A, B, U any](c *Connected[K, A, B], first func(v A,
 		p.Function.Second = func(v any) error { return second(*v.(*B), emit) }
 	}
 	spec := operators.Spec{Verb: "CoFlatMap", Second: c.second.flow(), Output: operators.TypeOf[U]()}
+	c.first.flow().Plan().NextCalls(first, second)
 	return (*Stream[U])(coFunctions(c.first.flow(), spec, first == nil || second == nil, bind))
 }
 

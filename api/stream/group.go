@@ -21,7 +21,7 @@ func (g *SortedGroups[K, T]) groups() (*plan.Stream, *Keyed[K, T]) { return (*pl
 
 // SortGroups orders the records of each key by a sort key, as described at SortBy.
 func SortGroups[K comparable, T, O any](in *Keyed[K, T], key func(T) O) *SortedGroups[K, T] {
-	in.flow().RequireFunction("SortGroups", key)
+	in.flow().RefuseNil("SortGroups", key)
 	return (*SortedGroups[K, T])(in.flow().SortedBy("SortGroups", sortKey(key)))
 }
 

@@ -17,7 +17,7 @@ type Keyed[K comparable, T any] struct {
 // KeyBy partitions a stream by key. K must have the same meaning in every process, so it cannot contain pointers,
 // interfaces or channels.
 func KeyBy[T any, K comparable](s *Stream[T], key func(T) K) *Keyed[K, T] {
-	s.flow().RequireFunction("KeyBy", key)
+	s.flow().RefuseNil("KeyBy", key)
 	k := keyedBy(key)
 	k.stream = (*Stream[T])(s.flow().ShipByKey(k.selector))
 	return k
@@ -25,7 +25,7 @@ func KeyBy[T any, K comparable](s *Stream[T], key func(T) K) *Keyed[K, T] {
 
 // KeyByRef is KeyBy without a copy of the record: for large records.
 func KeyByRef[T any, K comparable](s *Stream[T], key func(*T) K) *Keyed[K, T] {
-	s.flow().RequireFunction("KeyBy", key)
+	s.flow().RefuseNil("KeyBy", key)
 	selector := &operators.Key{Type: reflect.TypeFor[K](), Select: func(k, v any) { *k.(*K) = key(v.(*T)) }}
 	selector.Function = key
 	return &Keyed[K, T]{(*Stream[T])(s.flow().ShipByKey(selector)), key, selector}

@@ -89,6 +89,7 @@ func ProcessFunc[K comparable, T, U any](in Input[K, T], f func(ctx *Context[K, 
 	var object any // stays nil for a nil function, which is a fault
 	if f != nil {
 		object = stateList(states)
+		in.flow().Plan().NextCalls(f)
 	}
 	bind := func(ctx *Context[K, U], to *operators.ProcessFunction) {
 		to.First = func(v any) error { return f(ctx, *v.(*T)) }
@@ -127,6 +128,7 @@ func process[K comparable, U any](
 	}
 	callbacks := optionalCallbacks[K, U](nil, object)
 	spec.KeyAtATime = callbacks.OnProcessingTimer == nil // those timers need the state until they fire
+	in.Plan().NextCalls(object)
 	out := in.Add(spec)
 	checkObject(in, out, callbacks, reflect.TypeFor[K]())
 	return (*Stream[U])(out)

@@ -62,6 +62,7 @@ type PatientWriter interface {
 // To writes a stream to a sink.
 func To[T any](s *Stream[T], sink Sink[T]) *StreamSink {
 	info := sinkInfo(sink)
+	s.flow().Plan().NextCalls(sink)
 	return &StreamSink{s.flow().To(plan.Sink{
 		Name: info.Name, Faults: info.Faults, Claim: info.Claim, New: operators.Sink[*T],
 		CleansUp: info.CleansUp, Settles: info.Settles, NeedsStages: info.NeedsStages, NeedsAllTasks: info.NeedsAllTasks,

@@ -194,5 +194,6 @@ func From[T any](env *Env, src Source[T]) *Stream[T] {
 			return sources.Subtask{Object: r, OpenSplit: open}, err
 		}
 	}
+	env.plan().NextCalls(src.Open, src.OpenSplit, src.OpenSubtask)
 	return (*Stream[T])(env.plan().From(p))
 }

@@ -49,6 +49,7 @@ func TopN[K comparable, T any](in *Keyed[K, T], n int, less func(a, b *T) bool, 
 	if n < 1 {
 		p.Fault("TopN: n is %d: want at least 1", n)
 	}
+	p.NextCalls(less, n)
 	top := operators.TopN{N: n, Less: func(a, b any) bool { return less(a.(*T), b.(*T)) }}
 	top.Result = func(out, key, record any, rank int, deleted bool) {
 		r := out.(*Ranked[K, T])

@@ -72,6 +72,7 @@ func (s *Setup[K, U]) PassEnd() { s.base.PassEnd() }
 // per subtask, with the input's key selector or nil for NoKey. To avoid allocations per record, keep scratch values in
 // fields. Declare side outputs with SideOutput on the result, and emit to them with OutputTag.Emit(setup, v).
 func Transform[K comparable, T, U any](in Input[K, T], verb string, make func(s *Setup[K, U], key func(*T) K) (Operator[T], error)) *Stream[U] {
+	in.flow().Plan().NextCalls(make)
 	n := in.flow().Consume(graph.Transform, verb, nil, func(b *operators.Base) (operator.Instance, error) {
 		o, err := make(newSetup[K, U](b), in.keyed().key)
 		return operator.Instance{Inputs: []any{o}, Lifecycle: o}, err
@@ -94,6 +95,7 @@ func Transform2[K comparable, A, B, U any](c *Connected[K, A, B], verb string, m
 		instance.Lifecycle = o // with its optional methods
 		return instance, nil
 	}
+	c.first.flow().Plan().NextCalls(make)
 	n := c.first.flow().Consume(graph.Transform, verb, c.second.flow(), create)
 	return (*Stream[U])(customOutput(n, operators.TypeOf[U]()))
 }

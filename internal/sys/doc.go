@@ -4,6 +4,7 @@
 //	clip        shortens text for messages, and suggests spellings
 //	fileaccess  keeps SQL from the files and variables of its cluster
 //	fsync       makes files durable
+//	funccode    compares functions by their machine code
 //	hugeheap    huge pages for the heap
 //	landlock    takes rights from child processes
 //	lazy        regular expressions that are compiled at their first use

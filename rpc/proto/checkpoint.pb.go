@@ -899,6 +899,7 @@ type OperatorRef struct {
 	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Uid           string                 `protobuf:"bytes,2,opt,name=uid,proto3" json:"uid,omitempty"`
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Traits        string                 `protobuf:"bytes,4,opt,name=traits,proto3" json:"traits,omitempty"` // see graph.Origin; empty if the ID derives from the UID, and up to release 0.6.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -950,6 +951,13 @@ func (x *OperatorRef) GetUid() string {
 func (x *OperatorRef) GetName() string {
 	if x != nil {
 		return x.Name
+	}
+	return ""
+}
+
+func (x *OperatorRef) GetTraits() string {
+	if x != nil {
+		return x.Traits
 	}
 	return ""
 }
@@ -1099,11 +1107,12 @@ const file_rpc_proto_checkpoint_proto_rawDesc = "" +
 	"\vparallelism\x18\x03 \x01(\x05R\vparallelism\x12'\n" +
 	"\x0fmax_parallelism\x18\x04 \x01(\x05R\x0emaxParallelism\x125\n" +
 	"\toperators\x18\x05 \x03(\v2\x17.flinkgo.v1.OperatorRefR\toperators\x124\n" +
-	"\bsubtasks\x18\x06 \x03(\v2\x18.flinkgo.v1.TaskSnapshotR\bsubtasks\"C\n" +
+	"\bsubtasks\x18\x06 \x03(\v2\x18.flinkgo.v1.TaskSnapshotR\bsubtasks\"[\n" +
 	"\vOperatorRef\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"G\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
+	"\x06traits\x18\x04 \x01(\tR\x06traits\"G\n" +
 	"\x13CoordinatorSnapshot\x12\x1a\n" +
 	"\boperator\x18\x01 \x01(\fR\boperator\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\fR\x05stateB(Z&github.com/flink-go/flink-go/rpc/protob\x06proto3"

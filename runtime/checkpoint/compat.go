@@ -57,10 +57,11 @@ func Operators(meta *pb.CheckpointMetadata, job *graph.JobGraph) (all []lineage.
 				}
 			}
 		}
+		sections, _, _ := sectionsOf(v) // Read has verified the IDs.
 		for k, ref := range v.GetOperators() {
 			id, _ := core.OperatorIDFromBytes(ref.GetId()) // Read has verified it.
 			all = append(all, lineage.Operator{
-				ID: id, UID: ref.GetUid(), Name: ref.GetName(), Vertex: i,
+				ID: id, UID: ref.GetUid(), Name: ref.GetName(), Vertex: i, Traits: ref.GetTraits(), Sections: sections[id],
 				Stateful: stateful[string(ref.GetId())] || finished && k == 0,
 			})
 		}
@@ -92,6 +93,12 @@ func addVerdicts(report *compat.Report, was []lineage.Operator, job *graph.JobGr
 			case verdict.ByOrder:
 				s.Details = append(s.Details, "matched by its order among operators of the same name")
 			}
+		}
+		if verdict.Swapped {
+			report.States = append(report.States, compat.State{
+				Operator: cmp.Or(op.UID, op.Name), ID: id, Outcome: compat.Kept, NeedsConsent: true,
+				Details: []string{lineage.SwapWarning},
+			})
 		}
 	}
 }

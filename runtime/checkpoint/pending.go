@@ -191,7 +191,12 @@ func notReadyReason(job *graph.JobGraph, at [][]Subtask) string {
 
 // newVertexSnapshots builds the part of the metadata that is known when a checkpoint starts.
 func newVertexSnapshots(job *graph.JobGraph, parts [][]part) []*pb.VertexSnapshot {
-	out := make([]*pb.VertexSnapshot, len(job.Vertices))
+	out, traits := make([]*pb.VertexSnapshot, len(job.Vertices)), map[core.OperatorID]string{}
+	for _, o := range job.Lineage {
+		if o.Traits != "" && o.ID != graph.IDOfUID(o.UID) {
+			traits[o.ID] = o.Traits
+		}
+	}
 	for v := range job.Vertices {
 		x := &job.Vertices[v]
 		s := &pb.VertexSnapshot{
@@ -199,7 +204,8 @@ func newVertexSnapshots(job *graph.JobGraph, parts [][]part) []*pb.VertexSnapsho
 			Subtasks: make([]*pb.TaskSnapshot, len(parts[v])),
 		}
 		for _, op := range x.Operators {
-			s.Operators = append(s.Operators, &pb.OperatorRef{Id: op.ID.Bytes(), Uid: op.UID, Name: op.Name})
+			ref := &pb.OperatorRef{Id: op.ID.Bytes(), Uid: op.UID, Name: op.Name, Traits: traits[op.ID]}
+			s.Operators = append(s.Operators, ref)
 		}
 		for i := range parts[v] {
 			if parts[v][i].finished {

@@ -13,6 +13,7 @@ import (
 func Aggregate[K comparable, T, A, R any](
 	in stream.Input[K, T], spec Spec, agg stream.Aggregator[T, A, R],
 ) *stream.Stream[Result[K, R]] {
+	nextCalls(untyped(in), agg)
 	return AggregateRef(in, spec, agg.Ref())
 }
 
@@ -20,6 +21,7 @@ func Aggregate[K comparable, T, A, R any](
 func AggregateRef[K comparable, T, A, R any](
 	in stream.Input[K, T], spec Spec, agg stream.AggregatorRef[T, A, R],
 ) *stream.Stream[Result[K, R]] {
+	nextCalls(untyped(in), agg)
 	return aggregate[K, A, R](describe(in, "WindowAggregate", spec), foldOf(agg))
 }
 

@@ -86,6 +86,7 @@ func (f processorFunc[K, V, U]) Process(ctx *Context[K, U], v V) error { return 
 func AggregateWith[K comparable, T, A, R, U any](
 	in stream.Input[K, T], spec Spec, agg stream.Aggregator[T, A, R], p Processor[K, R, U],
 ) *stream.Stream[U] {
+	nextCalls(untyped(in), agg)
 	return AggregateRefWith(in, spec, agg.Ref(), p)
 }
 
@@ -93,6 +94,7 @@ func AggregateWith[K comparable, T, A, R, U any](
 func AggregateRefWith[K comparable, T, A, R, U any](
 	in stream.Input[K, T], spec Spec, agg stream.AggregatorRef[T, A, R], p Processor[K, R, U],
 ) *stream.Stream[U] {
+	nextCalls(untyped(in), agg)
 	return aggregateWith(describe(in, "WindowAggregate", spec), foldOf(agg), p)
 }
 
@@ -138,6 +140,7 @@ type cleaner[K comparable, U any] interface {
 func addProcessor[K comparable, U any](
 	t *windowing.Transformation, processor any, bind func(ctx *Context[K, U], own any) func() error,
 ) *stream.Stream[U] {
+	nextCalls(t.Inputs[0], processor)
 	_, clears := processor.(cleaner[K, U])
 	t.Function = &windowing.Function{Object: processor, Clears: clears}
 	t.Function.Bind = func(c *windowing.Context, own any) (onFire, onExpiry func() error) {

@@ -6,6 +6,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/engine/operators"
+	"github.com/flink-go/flink-go/internal/engine/plan"
 	"github.com/flink-go/flink-go/internal/engine/windowing"
 )
 
@@ -39,7 +40,11 @@ func requireFunction(t *windowing.Transformation, f any) {
 	if function.IsNil(f) {
 		t.Fault("the function is nil")
 	}
+	nextCalls(t.Inputs[0], f)
 }
+
+// nextCalls is plan.Plan.NextCalls.
+func nextCalls(in operators.Stream, f any) { in.(*plan.Stream).Plan().NextCalls(f) }
 
 func untyped[K comparable, T any](in stream.Input[K, T]) operators.Stream {
 	return stream.Untyped(in) //nolint:staticcheck // deprecated for jobs; it exists for this package

@@ -24,13 +24,18 @@ type Operator struct {
 	Vertex    int // equal for chained operators
 	Stateful  bool
 	Sections  []snapshot.Section // that describe its state
+	Traits    string             // see graph.Origin
 }
 
 // Of lists the operators of a job. Those that may have state count as stateful.
 func Of(job *graph.JobGraph) (all []Operator) {
+	traits := map[core.OperatorID]string{}
+	for _, o := range job.Lineage {
+		traits[o.ID] = o.Traits
+	}
 	for i := range job.Vertices {
 		for _, op := range job.Vertices[i].Operators {
-			o := Operator{ID: op.ID, UID: op.UID, Name: op.Name, Vertex: i}
+			o := Operator{ID: op.ID, UID: op.UID, Name: op.Name, Vertex: i, Traits: traits[op.ID]}
 			o.Stateful = op.Stateful || op.Coordinated || len(op.States) > 0
 			for _, s := range op.States {
 				o.Sections = append(o.Sections, snapshot.Section{Kind: snapshot.Kind(s.Kind), Name: s.Name, Meta: s.Meta})
@@ -84,6 +89,7 @@ func RestoredIDs(settings map[string]string) (map[core.OperatorID]core.OperatorI
 type Verdict struct {
 	Refusal string // why the job must not start with it; "" if it may
 	ByOrder bool   // only its order tells the operator from another
+	Swapped bool   // its functions or types suggest that another operator would get the state
 }
 
 // Verify judges whether the IDs of a job give each state to its own operator. State that no operator continues is left
@@ -105,11 +111,12 @@ func Verify(was []Operator, job *graph.JobGraph) map[core.OperatorID]Verdict {
 			verdicts[op.ID], verdicts[m.ids[i]] = misplaced, misplaced
 		}
 	}
+	swapped := m.swaps()
 	for i, op := range m.now {
 		if m.doubts[i] == guessed {
 			verdicts[m.ids[i]] = uncertain(op.Name)
 		} else if verdicts[m.ids[i]].Refusal == "" {
-			verdicts[m.ids[i]] = Verdict{ByOrder: m.doubts[i] == byOrder}
+			verdicts[m.ids[i]] = Verdict{ByOrder: m.doubts[i] == byOrder, Swapped: swapped[i]}
 		}
 	}
 	maps.DeleteFunc(verdicts, func(id core.OperatorID, _ Verdict) bool { return !m.hasState(id) })

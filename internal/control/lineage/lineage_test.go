@@ -16,7 +16,7 @@ import (
 )
 
 // program has the branches of one source. A branch lists operators as "Verb", "Verb:name" or either with "#uid". Sums
-// have state, and begin a chain.
+// have state, and begin a chain. "/trait" at the end stands for a function.
 type program []string
 
 func (p program) plan(t rapid.TB, settings map[string]string) *graph.JobGraph {
@@ -34,6 +34,7 @@ func (p program) plan(t rapid.TB, settings map[string]string) *graph.JobGraph {
 		last := source
 		for text := range strings.FieldsSeq(branch) {
 			n := &graph.StreamNode{Inputs: []graph.StreamEdge{{Source: last}}}
+			text, n.Traits, _ = strings.Cut(text, "/")
 			text, n.UID, _ = strings.Cut(text, "#")
 			if n.Verb, n.Name, n.Named = strings.Cut(text, ":"); !n.Named {
 				n.Name = n.Verb
@@ -209,4 +210,50 @@ func TestFirstUIDsOfTwinsAreWarnedOf(t *testing.T) {
 			t.Errorf("%s: %q, want %d warnings", was, got, want)
 		}
 	}
+}
+
+func suspectsSwap(t rapid.TB, was, now program) bool {
+	running := was.plan(t, nil)
+	for _, v := range lineage.Verify(lineage.Of(running), now.after(t, running)) {
+		if v.Swapped {
+			return true
+		}
+	}
+	return false
+}
+
+func TestSwaps(t *testing.T) {
+	for edit, want := range map[string]bool{
+		"Sum/a,Sum/b > Sum/c,Sum/d":                         false,
+		"Sum/a,Sum/b > Sum/b,Sum/b":                         false,
+		"Sum/a,Sum/a > Sum/a,Sum/b":                         false,
+		"Sum,Sum > Sum/b,Sum/a":                             false,
+		"Sum#1/a,Sum#2/b > Sum#1/b,Sum#2/a":                 false,
+		"Map/a Map/b Sum,Map Sum > Map/b Map/a Sum,Map Sum": false,
+		"Map/a Sum:x,Map/b Sum:y > Map/b Sum:y,Map/a Sum:x": false,
+		"Sum/a,Sum/b > Sum/b,Sum/c":                         true,
+		"Sum/a,Sum/b > Sum#1/b,Sum#2/a":                     true,
+		"Sum/a,Sum/b > Sum:x/b,Sum:y/a":                     true,
+		"Sum/a Sum/b > Sum/b Sum/a":                         true,
+		"Sum/a > Sum/b Sum/a":                               true,
+	} {
+		was, now, _ := strings.Cut(edit, " > ")
+		if suspectsSwap(t, strings.Split(was, ","), strings.Split(now, ",")) != want {
+			t.Errorf("%s: want %v", edit, want)
+		}
+	}
+}
+
+func TestEachReorderingOfDistinctBranchesShows(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		shape := rapid.SampledFrom([]string{"Sum/%d", "Map/%d Sum", "Map Sum Map/%d", "Map Map/%d Sum Sum"}).Draw(t, "shape")
+		var was program
+		for _, function := range rapid.SliceOfN(rapid.IntRange(0, 3), 2, 5).Draw(t, "functions") {
+			was = append(was, fmt.Sprintf(shape, function))
+		}
+		now := rapid.Permutation(was).Draw(t, "order")
+		if suspectsSwap(t, was, now) == slices.Equal(was, now) {
+			t.Fatalf("%q to %q", was, now)
+		}
+	})
 }

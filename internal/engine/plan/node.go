@@ -44,6 +44,7 @@ type Node struct {
 	// afterUntimed says that records of an untimed edge reach the node.
 	afterUntimed bool
 
+	calls    []any            // see Plan.NextCalls
 	edgeKeys []*operators.Key // for each of Inputs; see part.key
 	sinkKey  *operators.Key   // see KeyOrder
 

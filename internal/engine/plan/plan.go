@@ -42,6 +42,8 @@ type Plan struct {
 	claims   []string // see Sink.Claim
 	staging  staging
 
+	nextCalls []any // see NextCalls
+
 	restartSettings map[string]string // of all calls of Apply
 	overrides       map[string]string // see graph.StreamGraph.ParallelismOverrides
 
@@ -91,6 +93,7 @@ func (p *Plan) Fault(format string, args ...any) {
 func (p *Plan) add(kind graph.NodeKind, verb, name string) *Node {
 	n := &Node{plan: p, Order: operators.AnyOrder}
 	n.StreamNode = graph.StreamNode{Index: len(p.nodes), Kind: kind, Verb: verb, Name: name, Position: position()}
+	n.calls, p.nextCalls = p.nextCalls, nil
 	p.nodes = append(p.nodes, n)
 	return n
 }
@@ -112,6 +115,7 @@ func (p *Plan) StreamGraph() (*graph.StreamGraph, error) {
 	for i, n := range p.nodes {
 		p.inheritSingle(n)
 		n.complete(sorted[i])
+		n.describe()
 		n.FixedParallelism = n.only > 0
 		sg.Nodes = append(sg.Nodes, &n.StreamNode)
 		if n.only > 0 && n.Parallelism != n.only {

@@ -59,8 +59,14 @@ func (f *Stream) Plan() *Plan { return f.plan }
 // Made is the operator of a stream that a transformation has just returned.
 func (f *Stream) Made() *Node { return f.parts[0].node }
 
-// RequireFunction reports a function or processor that is nil.
+// RequireFunction is Plan.NextCalls for a function or processor that must not be nil.
 func (f *Stream) RequireFunction(verb string, fn any) {
+	f.RefuseNil(verb, fn)
+	f.plan.NextCalls(fn)
+}
+
+// RefuseNil reports a function that is nil.
+func (f *Stream) RefuseNil(verb string, fn any) {
 	if function.IsNil(fn) {
 		f.plan.Fault("%s: the function is nil", verb)
 	}

@@ -1,0 +1,81 @@
+package plan
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/flink-go/flink-go/internal/sys/funccode"
+)
+
+// maxTraitDepth is how many levels of a function object tell it from others.
+const maxTraitDepth = 4
+
+// NextCalls names functions or function objects of the program that the next operator to be added calls.
+func (p *Plan) NextCalls(functions ...any) { p.nextCalls = append(p.nextCalls, functions...) }
+
+// traits collects graph.Origin.Traits.
+type traits struct {
+	// layouts are those of the input records. Code knows fields by their offsets, so with another layout the same
+	// instructions mean something else.
+	layouts []uint64
+	digests []string
+}
+
+func (t *traits) add(parts ...any) {
+	t.digests = append(t.digests, fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendln(nil, parts...))))
+}
+
+// describe sets the Traits of an operator that calls functions of the program.
+func (n *Node) describe() {
+	var t traits
+	for _, e := range n.Inputs {
+		if e.Output < len(e.Source.Outputs) { // Otherwise the type cannot be serialized, which is a fault.
+			t.layouts = append(t.layouts, e.Source.Outputs[e.Output].Fingerprint())
+		}
+	}
+	for _, f := range n.calls {
+		t.addValue("function", reflect.ValueOf(f), maxTraitDepth)
+	}
+	for i, key := range n.edgeKeys {
+		if key != nil {
+			t.addValue(fmt.Sprint("key ", i), reflect.ValueOf(key.Function), 1)
+		}
+	}
+	if len(t.digests) > 0 && len(n.outputs) > 0 {
+		t.add("output", n.outputs[0].Go)
+	}
+	slices.Sort(t.digests)
+	n.Traits = strings.Join(slices.Compact(t.digests), " ")
+}
+
+// addValue adds a function, or the type and the settings of an object. It follows no pointer within an object, because
+// other goroutines may use what that points to.
+func (t *traits) addValue(path string, v reflect.Value, depth int) {
+	switch kind := v.Kind(); {
+	case depth == 0 || !v.IsValid():
+	case kind == reflect.Func && !v.IsNil():
+		t.add(path, funccode.Name(v), v.Type())
+		t.add(path, t.layouts, string(funccode.Shape(v)))
+	case kind == reflect.Interface, kind == reflect.Pointer && depth == maxTraitDepth:
+		t.addValue(path, v.Elem(), depth-1)
+	case kind == reflect.Struct && !strings.HasPrefix(v.Type().PkgPath()+"/", "sync/"):
+		t.add(path, v.Type())
+		for field, value := range v.Fields() {
+			t.addValue(path+"."+field.Name, value, depth-1)
+		}
+	case kind == reflect.String: // It may be a password, of which two bytes of a digest confirm no guess.
+		digest := sha256.Sum256([]byte(v.String()))
+		t.add(path, digest[:2])
+	case kind == reflect.Bool:
+		t.add(path, v.Bool())
+	case v.CanInt():
+		t.add(path, v.Int())
+	case v.CanUint():
+		t.add(path, v.Uint())
+	case v.CanFloat():
+		t.add(path, v.Float())
+	}
+}
