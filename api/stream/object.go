@@ -59,7 +59,7 @@ func checkObject(in, out *plan.Stream, f operators.ProcessFunction, key reflect.
 			if err := of.BindOperator(&operatorState); err != nil {
 				n.Fault("%s: %v", n.Verb, err)
 			}
-			n.Stateful = true
+			n.Stateful, n.OperatorStates = true, operatorState.States()
 			continue
 		}
 		switch {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,7 +14,12 @@ import (
 
 	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/api/stream/state"
 	"github.com/flink-go/flink-go/connectors/datagen"
+	"github.com/flink-go/flink-go/connectors/kafka"
+	"github.com/flink-go/flink-go/connectors/postgres"
+	"github.com/flink-go/flink-go/formats"
+	"github.com/flink-go/flink-go/formats/json"
 )
 
 // slowly holds some records up, so that others wait in checkpoints. No result depends on how long.
@@ -36,6 +42,31 @@ func pass(ctx *stream.Context[uint64, uint64], n uint64) error {
 	return nil
 }
 
+// delay holds the latest records of a subtask back in operator state.
+type delay[K comparable] struct{ held *state.OperatorList[uint64] }
+
+func delayed[K comparable](in stream.Input[K, uint64]) numbers {
+	return stream.Process(in, delay[K]{state.NewOperatorList[uint64]("held")})
+}
+
+func (d delay[K]) State() []state.Descriptor { return []state.Descriptor{d.held} }
+
+func (d delay[K]) Process(ctx *stream.Context[K, uint64], n uint64) error {
+	d.held.Add(ctx, n)
+	return d.release(ctx, 7)
+}
+
+func (d delay[K]) Finish(ctx *stream.Context[K, uint64]) error { return d.release(ctx, 0) }
+
+func (d delay[K]) release(ctx *stream.Context[K, uint64], keep int) error {
+	held := slices.Collect(d.held.All(ctx))
+	for ; len(held) > keep; held = held[1:] {
+		ctx.Emit(held[0])
+	}
+	d.held.Set(ctx, held)
+	return nil
+}
+
 // orderly are steps that keep each key in order. The first two also partition a stream.
 var orderly = []func(numbers) numbers{
 	func(s numbers) numbers { return stream.Async(stream.KeyBy(s, key).Stream(), call()) },
@@ -46,6 +77,8 @@ var orderly = []func(numbers) numbers{
 	func(s numbers) numbers {
 		return stream.ProcessFunc(stream.ReinterpretAsKeyed(s, key), pass).StartNewChain()
 	},
+	func(s numbers) numbers { return delayed(stream.KeyBy(s, key)) },
+	func(s numbers) numbers { return delayed(stream.KeyBy(s, key).Stream()) },
 }
 
 // counter is a reader of the numbers below a limit, after which it has a status.
@@ -120,7 +153,7 @@ func (a *auditor) open(ctx *stream.RuntimeContext) (stream.Writer[uint64], error
 // Generated jobs are restored again and again from a periodic checkpoint, each time with a new parallelism.
 func TestRescalesKeepEachKeyInOrder(t *testing.T) {
 	const runs, perRun = 4, 16 * 10
-	for seed := range uint64(12) {
+	for seed := range uint64(16) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		steps := []int{random.IntN(2), int(seed) % len(orderly), random.IntN(len(orderly))}
 		unaligned := seed < 9
@@ -175,6 +208,8 @@ func TestOvertakingIsWarnedOf(t *testing.T) {
 		"another key upstream": {func(s numbers) numbers { return orderly[1](byOther(s)) }, true},
 		"in one subtask":       {func(s numbers) numbers { return byOther(s).Parallelism(1) }, false},
 		"unordered":            {func(s numbers) numbers { return stream.Async(s, call().Unordered()) }, true},
+		"a buffer with a key":  {func(s numbers) numbers { return delayed(stream.KeyBy(s, key)) }, false},
+		"a buffer without":     {func(s numbers) numbers { return delayed(orderly[1](s)) }, true},
 		"before an aggregate": {func(s numbers) numbers {
 			return stream.Map(stream.Sum(stream.KeyBy(byOther(s), key), same), func(p total) uint64 { return p.Key })
 		}, false},
@@ -186,6 +221,45 @@ func TestOvertakingIsWarnedOf(t *testing.T) {
 		got := edges(t, func(env *stream.Env) {
 			stream.To(c.before(stream.From(env, datagen.Generate(same)).Parallelism(1)), new(recorder).sink())
 		})
+		if strings.Contains(got, "warning") != c.warns {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+type order struct {
+	ID, Customer string
+	Shop         int64
+}
+
+func keyedBefore[T any, K comparable](key func(order) K, convert func(order) T, sink stream.Sink[T]) func(*stream.Env) {
+	return func(env *stream.Env) {
+		in := stream.From(env, datagen.Generate(func(uint64) order { return order{} })).Parallelism(1)
+		stream.To(stream.Map(stream.KeyBy(in, key).Stream(), convert), sink)
+	}
+}
+
+func TestKeysOfSinksAreCompared(t *testing.T) {
+	type message = kafka.Message[int64, string]
+	id, customer := func(o order) string { return o.ID }, func(o order) string { return o.Customer }
+	shop := func(o order) int64 { return o.Shop }
+	unchanged, toMessage := func(o order) order { return o }, func(o order) message { return message{Key: o.Shop} }
+	byID := stream.KeyedSink(postgres.Append[order]("host=127.0.0.1", "t"), func(v order) string { return v.ID })
+	table := postgres.Upsert[order]("host=127.0.0.1", "t", postgres.Key("id", "shop"))
+	topic := kafka.WriteMessages(kafka.SinkConfig{Cluster: kafka.Cluster{Brokers: []string{"127.0.0.1:1"}}, Topic: "t"},
+		json.Format[int64](), formats.Text())
+	for name, c := range map[string]struct {
+		build func(*stream.Env)
+		warns bool
+	}{
+		"an equal literal":      {keyedBefore(id, unchanged, byID), false},
+		"another literal":       {keyedBefore(customer, unchanged, byID), true},
+		"one of the columns":    {keyedBefore(id, unchanged, table), false},
+		"another column":        {keyedBefore(customer, unchanged, table), true},
+		"the key of a message":  {keyedBefore(shop, toMessage, topic), false},
+		"a key of another type": {keyedBefore(customer, toMessage, topic), true},
+	} {
+		got := edges(t, c.build)
 		if strings.Contains(got, "warning") != c.warns {
 			t.Errorf("%s: %s", name, got)
 		}

@@ -19,6 +19,7 @@ type OperatorList[V any] struct {
 }
 
 // NewOperatorList returns the handle of a list whose elements are redistributed among the subtasks after a rescale.
+// Input records that it holds directly after a KeyBy follow their key, if a keyed sink relies on their order.
 func NewOperatorList[V any](name string) *OperatorList[V] {
 	return &OperatorList[V]{operatorHandle{name: name}, Split}
 }
@@ -110,6 +111,10 @@ func (b *boundList) Encode(block func([]byte)) {
 		buf = b.elem.Append(buf[:0], values.Index(i).Addr().Interface())
 		block(buf)
 	}
+}
+
+func (b *boundList) Element(i int) any {
+	return reflect.ValueOf(b.values).Elem().Index(i).Addr().Interface()
 }
 
 func (b *boundList) Decoder(was *operatorstate.Meta) (func([]byte) error, error) {

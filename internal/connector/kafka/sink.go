@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -126,7 +127,7 @@ func WriteMessages[K, V any](
 			return sinkkey.Hash(&m.Key)
 		}
 		return last + 1 // Messages without a key are spread.
-	})
+	}, reflect.TypeFor[K]())
 	return newSink(&config, config.faults(false), noFormat, order, func(ctx context.Context) encoder[Message[K, V]] {
 		keys := &perTopic[formats.Encoder[K]]{create: key.NewEncoder, key: true}
 		values := &perTopic[formats.Encoder[V]]{create: value.NewEncoder}

@@ -43,7 +43,7 @@ func (n *asyncOperator) Snapshot(w snapshot.Writer, _ *operator.Barrier) error {
 	if err != nil {
 		return n.base.Failed("snapshot", err)
 	}
-	blockOf, err := n.blockNumbers()
+	blockOf, err := n.base.blockNumbers(n.base.Inputs[0].Route.Key)
 	if err != nil {
 		return n.base.Failed("snapshot", err)
 	}

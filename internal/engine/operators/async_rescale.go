@@ -27,8 +27,7 @@ const savepointPatience = 5 * time.Second
 
 // blockNumbers returns the function that numbers the block of a record in a checkpoint: its key group plus one, or 0
 // without a key. The group is stored so that all restoring subtasks agree on it, even if the key is random.
-func (n *asyncOperator) blockNumbers() (func(v any) int, error) {
-	selector := n.base.Inputs[0].Route.Key
+func (b *Base) blockNumbers(selector *Key) (func(v any) int, error) {
 	if selector == nil {
 		return func(any) int { return 0 }, nil
 	}
@@ -36,7 +35,7 @@ func (n *asyncOperator) blockNumbers() (func(v any) int, error) {
 	key := rawmem.NewScratch(selector.Type)
 	return func(v any) int {
 		selector.Select(key, v)
-		return 1 + core.KeyGroup(hasher.Hash(key), n.base.Op.MaxParallelism)
+		return 1 + core.KeyGroup(hasher.Hash(key), b.Op.MaxParallelism)
 	}, err
 }
 

@@ -50,6 +50,8 @@ type Key struct {
 	Select func(key, record any)
 	// Function is the function of the program that Select calls, by which keys are compared. It may be nil.
 	Function any
+	// Parts are the types of the fields that a connector hashes into the key. It has no Function then.
+	Parts []reflect.Type
 }
 
 //go:noinline // each inlined call would compile the closures again

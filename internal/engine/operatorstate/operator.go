@@ -35,6 +35,7 @@ type Operator struct {
 
 	from                 *snapshot.Restored // nil: nothing
 	subtask, parallelism int
+	routing              Routing
 	kept                 []restoredState // that were not used in Open, and may yet be
 }
 

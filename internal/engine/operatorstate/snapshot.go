@@ -43,6 +43,8 @@ type restoredState struct {
 	kind   snapshot.Kind
 	name   string // of the sections
 	pieces []restoredPiece
+	// scattered counts the elements of all subtasks that a rescale has dealt out without a key.
+	scattered int
 
 	from  *snapshot.Section // of the last element
 	piece int               // that it went to
@@ -56,16 +58,18 @@ type restoredPiece struct {
 
 type restoredElement struct {
 	payload []byte
+	block   int  // see Routing
 	foreign bool // of a union: it is for another subtask to write it again as long as nobody has used the state
 }
 
 // keep takes an element that a section has.
-func (s *restoredState) keep(from *snapshot.Section, payload []byte, foreign bool) {
+func (s *restoredState) keep(from *snapshot.Section, e restoredElement) {
 	if from != s.from {
 		s.from, s.piece = from, s.pieceOf(from)
 	}
 	p := &s.pieces[s.piece]
-	p.elements = append(p.elements, restoredElement{slices.Clone(payload), foreign})
+	e.payload = slices.Clone(e.payload)
+	p.elements = append(p.elements, e)
 }
 
 // pieceOf returns the number of the piece for elements of a section: subtasks may differ in when they use a state, which makes
@@ -106,7 +110,7 @@ func (o *Operator) Opened() error {
 				continue
 			}
 			st := restoredState{kind: s.Kind, name: s.Name}
-			if err := st.read(o.from, o.subtask, o.parallelism); err != nil {
+			if err := st.read(o); err != nil {
 				return fmt.Errorf("state %q: %w", name, err)
 			}
 			if len(st.pieces) > 1 {
@@ -168,7 +172,7 @@ func (o *Operator) find(name string) (*restoredState, error) {
 		for _, s := range o.from.Parts[i].Sections {
 			if s.Name == sectionPrefix+name && operatorKind(s.Kind) {
 				st := &restoredState{kind: s.Kind, name: s.Name}
-				return st, st.read(o.from, o.subtask, o.parallelism)
+				return st, st.read(o)
 			}
 		}
 	}
@@ -176,19 +180,18 @@ func (o *Operator) find(name string) (*restoredState, error) {
 }
 
 // read takes the elements of the subtask.
-func (s *restoredState) read(r *snapshot.Restored, subtask, parallelism int) error {
+func (s *restoredState) read(o *Operator) error {
 	if s.kind == snapshot.Split {
-		return r.DealWithSections(s.name, subtask, parallelism, func(from *snapshot.Section, payload []byte) error {
-			s.keep(from, payload, false)
-			return nil
-		})
+		return o.deal(s)
 	}
+	r, subtask, parallelism := o.from, o.subtask, o.parallelism
 	own := r.Own(subtask, parallelism)
 	found := false
 	read := func(p *snapshot.Part, section int) error {
 		found = true
 		return p.Read(section, core.KeyGroupRange{}, func(_ int, payload []byte) error {
-			s.keep(&p.Sections[section], payload, s.kind == snapshot.Union && p.Subtask%parallelism != subtask)
+			foreign := s.kind == snapshot.Union && p.Subtask%parallelism != subtask
+			s.keep(&p.Sections[section], restoredElement{payload: payload, foreign: foreign})
 			return nil
 		})
 	}
@@ -220,7 +223,11 @@ func (o *Operator) Snapshot(op core.OperatorID, w snapshot.Writer) error {
 			return fmt.Errorf("state %q: %w", s.Name, err)
 		}
 		n := w.Section(snapshot.Section{Operator: op, Kind: snapshot.Kind(s.Redistribution), Name: sectionPrefix + s.Name, Meta: meta})
-		s.bound.Encode(func(payload []byte) { w.Block(n, 0, payload) })
+		written := 0
+		s.bound.Encode(func(payload []byte) {
+			w.Block(n, o.blockOf(s, written), payload)
+			written++
+		})
 	}
 	for _, s := range o.kept {
 		for _, piece := range s.pieces { // one at most, see Opened
@@ -228,7 +235,7 @@ func (o *Operator) Snapshot(op core.OperatorID, w snapshot.Writer) error {
 			n := w.Section(piece.section)
 			for _, e := range piece.elements {
 				if !e.foreign {
-					w.Block(n, 0, e.payload)
+					w.Block(n, e.block, e.payload)
 				}
 			}
 		}
@@ -248,6 +255,7 @@ func (o *Operator) take(s *operatorState) error {
 	if r.kind != snapshot.Kind(s.Redistribution) {
 		return fmt.Errorf("state %q was %s in the checkpoint and is %s in the program: give it another name", s.Name, r.kind, s.Redistribution)
 	}
+	o.warnIfScattered(s, r)
 	for i := range r.pieces {
 		if err := o.takePiece(s, &r.pieces[i]); err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/engine/operators"
+	"github.com/flink-go/flink-go/internal/engine/operatorstate"
 	"github.com/flink-go/flink-go/internal/engine/sources"
 	"github.com/flink-go/flink-go/internal/sys/clip"
 )
@@ -28,6 +29,8 @@ type Node struct {
 	Definition any
 	// Unordered says that results may leave in another order than their records came.
 	Unordered bool
+	// OperatorStates are those that its process function declares.
+	OperatorStates []operatorstate.OperatorState
 
 	keyAtATime, emitsPerKey, wholeInput bool // see operators.Spec
 	single                              bool // see Stream.Single
@@ -131,6 +134,7 @@ func (n *Node) newBase(op *operator.Context, outs []any) (*operators.Base, error
 	if len(n.outputs) > 0 {
 		b.SetOutput(n.outputs[0], outs[0])
 	}
+	b.RouteOperatorState()
 	if n.sides != nil {
 		for _, s := range *n.sides {
 			t := n.outputs[s.output]

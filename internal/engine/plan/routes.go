@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/flink-go/flink-go/graph"
@@ -68,36 +67,17 @@ func (p *Plan) warnOfOvertakingIn(n, sink *Node) {
 		p.Warn(fmt.Sprintf("%s: %q emits its results as they complete, so sink %q can get the records of a key out "+
 			"of order: if that matters, remove Unordered", n.Position, n.Name, sink.Name))
 	}
-	divides := func(key *operators.Key) bool { return mayDivide(key, sink.sinkKey) }
+	divides := func(key *operators.Key) bool { return mayDivide(key, sink.sinkKey, sink.inputs[0].Go) }
 	if n.Parallelism != 1 && slices.ContainsFunc(n.edgeKeys, divides) {
-		n.Disorder = fmt.Sprintf("%s: %q is partitioned by another key function than sink %q, so with several "+
-			"subtasks the sink can get the records of a key out of order: use one function for both keys (or one "+
+		n.Disorder = fmt.Sprintf("%s: %q is partitioned by another key than sink %q, so with several "+
+			"subtasks the sink can get the records of a key out of order: use the sink's key for both (or one "+
 			"key type, if the records differ), or give %[2]q Parallelism(1)", n.Position, n.Name, sink.Name)
 		p.Warn(n.Disorder)
 	}
-}
-
-// mayDivide reports whether the program shows that records with one key of a sink may differ in the key of an exchange.
-// Functions of one record type must be the same. Of others, only the types of their keys can be compared.
-func mayDivide(exchange, sink *operators.Key) bool {
-	if exchange == nil || sink == nil || exchange.Function == nil || sink.Function == nil {
-		return false
-	}
-	a, b := reflect.ValueOf(exchange.Function), reflect.ValueOf(sink.Function)
-	if a.Type().In(0) == b.Type().In(0) {
-		return a.Pointer() != b.Pointer()
-	}
-	return !canHold(sink.Type, exchange.Type)
-}
-
-// canHold reports whether a key of one type can include a key of another. Text can include anything.
-func canHold(whole, part reflect.Type) bool {
-	if whole.Kind() == reflect.Struct {
-		for f := range whole.Fields() {
-			if canHold(f.Type, part) {
-				return true
-			}
+	for _, s := range n.OperatorStates {
+		if n.Parallelism != 1 && operators.ScattersRecords(s, n.inputs, n.outputs[0]) {
+			n.Disorder = fmt.Sprintf("%s: %q before sink %q: %s", n.Position, n.Name, sink.Name, s.ScatterWarning())
+			p.Warn(n.Disorder)
 		}
 	}
-	return whole.Kind() == reflect.String || part.ConvertibleTo(whole)
 }

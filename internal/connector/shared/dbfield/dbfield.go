@@ -12,6 +12,7 @@ import (
 type Field struct {
 	Name, Tag string
 	Index     []int
+	Type      reflect.Type // nil unless Of has found the field
 }
 
 // Of lists the fields of a struct, with those of embedded structs.
@@ -29,10 +30,10 @@ func Of(t reflect.Type) (fields []Field, err error) {
 				return nil, fmt.Errorf("embedded field %s needs a db tag: %w", f.Name, err)
 			}
 			for _, in := range inner {
-				fields = append(fields, Field{in.Name, in.Tag, slices.Concat(f.Index, in.Index)})
+				fields = append(fields, Field{in.Name, in.Tag, slices.Concat(f.Index, in.Index), in.Type})
 			}
 		case f.IsExported():
-			fields = append(fields, Field{f.Name, tag, f.Index})
+			fields = append(fields, Field{f.Name, tag, f.Index, f.Type})
 		}
 	}
 	if len(fields) == 0 {

@@ -19,8 +19,9 @@ import (
 const maxDepth = 8
 
 // Of returns the order of records by a hash of their key. hash gets a pointer to the record, and its last result.
-func Of(hash func(record any, last uint64) uint64) *plan.KeyOrder {
-	return &plan.KeyOrder{Key: &operators.Key{Type: reflect.TypeFor[uint64](), Select: func(key, record any) {
+// parts are the types of the fields that it reads.
+func Of(hash func(record any, last uint64) uint64, parts ...reflect.Type) *plan.KeyOrder {
+	return &plan.KeyOrder{Key: &operators.Key{Type: reflect.TypeFor[uint64](), Parts: parts, Select: func(key, record any) {
 		k := key.(*uint64)
 		*k = hash(record, *k)
 	}}}
@@ -30,9 +31,10 @@ func Of(hash func(record any, last uint64) uint64) *plan.KeyOrder {
 // columns, or one has no field.
 func Columns(fields []dbfield.Field, columns []string, row func(record any) any) *plan.KeyOrder {
 	var indexes [][]int
+	var parts []reflect.Type
 	for _, column := range columns {
 		if i := slices.IndexFunc(fields, func(f dbfield.Field) bool { return f.Matches(column) }); i >= 0 {
-			indexes = append(indexes, fields[i].Index)
+			indexes, parts = append(indexes, fields[i].Index), append(parts, fields[i].Type)
 		}
 	}
 	if len(indexes) == 0 || len(indexes) < len(columns) {
@@ -44,7 +46,7 @@ func Columns(fields []dbfield.Field, columns []string, row func(record any) any)
 			hash = combine(hash, hashOf(v.FieldByIndex(index), true, maxDepth))
 		}
 		return hash
-	})
+	}, parts...)
 }
 
 // Hash returns a hash of what key points to, which is the same in every process.
