@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
@@ -71,5 +72,16 @@ func TestEmbeddedJobsWithoutTroubleAreSilent(t *testing.T) {
 	})
 	if got != "" {
 		t.Errorf("standard error:\n%s", got)
+	}
+}
+
+func TestAZeroEventTimeIsWarnedOf(t *testing.T) {
+	for at, warns := range map[time.Time]bool{{}: true, time.UnixMilli(0): false} {
+		got := stderrOf(t, func(numbers *stream.Stream[uint64]) {
+			stream.Discard(stream.EventTime(numbers, stream.Timestamps(func(uint64) time.Time { return at })))
+		})
+		if strings.Contains(got, "the zero time.Time as its event time") != warns {
+			t.Errorf("at %v:\n%s", at, got)
+		}
 	}
 }

@@ -75,6 +75,9 @@ func Transform[K comparable, T, U any](in Input[K, T], verb string, make func(s 
 	in.flow().Plan().NextCalls(make)
 	n := in.flow().Consume(graph.Transform, verb, nil, func(b *operators.Base) (operator.Instance, error) {
 		o, err := make(newSetup[K, U](b), in.keyed().key)
+		if err == nil {
+			err = operators.CheckCustom(b, o)
+		}
 		return operator.Instance{Inputs: []any{o}, Lifecycle: o}, err
 	})
 	return (*Stream[U])(customOutput(n, operators.TypeOf[U]()))
@@ -84,6 +87,9 @@ func Transform[K comparable, T, U any](in Input[K, T], verb string, make func(s 
 func Transform2[K comparable, A, B, U any](c *Connected[K, A, B], verb string, make func(s *Setup[K, U], first func(*A) K, second func(*B) K) (Operator2[A, B], error)) *Stream[U] {
 	create := func(b *operators.Base) (operator.Instance, error) {
 		o, err := make(newSetup[K, U](b), c.first.key, c.second.key)
+		if err == nil {
+			err = operators.CheckCustom(b, o)
+		}
 		if err != nil {
 			return operator.Instance{}, err
 		}

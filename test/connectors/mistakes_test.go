@@ -12,11 +12,13 @@ import (
 
 	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/api/stream/state"
 	"github.com/flink-go/flink-go/api/stream/window"
 	"github.com/flink-go/flink-go/connectors/file"
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/avro"
 	"github.com/flink-go/flink-go/formats/json"
+	"github.com/flink-go/flink-go/graph/operator"
 )
 
 type unkeyed = *stream.Context[stream.NoKey, uint64]
@@ -95,6 +97,43 @@ func TestAMethodIsCalledOrRefused(t *testing.T) {
 	})
 	expectOutcome(t, "SnapshotState, which is never called", func(_ *stream.Env, s numbers) {
 		stream.Discard(window.Process(stream.KeyBy(s, key), window.Tumbling(time.Second), windowByValue{}))
+	})
+}
+
+// custom has the required methods of an Operator.
+type custom struct{ operator.Node[uint64] }
+
+func (custom) Open() error  { return nil }
+func (custom) Close() error { return nil }
+
+type (
+	snapshotsWithoutBarrier struct{ custom }
+	halfCommitter           struct{ custom }
+	likeAProcessor          struct{ custom }
+	triggerByValue          struct{ window.Trigger }
+)
+
+func (snapshotsWithoutBarrier) Snapshot() error                    { return nil }
+func (halfCommitter) CheckpointCompleted(int64) error              { return nil }
+func (likeAProcessor) SnapshotState(*stream.SnapshotContext) error { return nil }
+func (*triggerByValue) State() []state.Descriptor                  { return nil }
+
+func TestMethodsOfOperatorsAndTriggers(t *testing.T) {
+	type op = stream.Operator[uint64]
+	for want, wrap := range map[string]func(custom) op{
+		"":                             func(c custom) op { return c },
+		"it must be Snapshot(w":        func(c custom) op { return snapshotsWithoutBarrier{c} },
+		"together with Uncommitted":    func(c custom) op { return halfCommitter{c} },
+		"an operator without Snapshot": func(c custom) op { return likeAProcessor{c} },
+	} {
+		create := func(s *stream.Setup[stream.NoKey, uint64], _ func(*uint64) stream.NoKey) (op, error) {
+			return wrap(custom{s.Out}), nil
+		}
+		expectOutcome(t, want, func(_ *stream.Env, s numbers) { stream.Discard(stream.Transform(s, "Custom", create)) })
+	}
+	expectOutcome(t, "State, which is never called", func(_ *stream.Env, s numbers) {
+		trigger := window.PurgingTrigger(triggerByValue{window.EventTimeTrigger()})
+		stream.Discard(window.Counts(stream.KeyBy(s, key), window.Tumbling(time.Second).Trigger(trigger)))
 	})
 }
 

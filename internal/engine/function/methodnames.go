@@ -8,14 +8,26 @@ func hasMethod(t reflect.Type, name string) (found bool) {
 	switch name {
 	case "AbortTransaction":
 		_, found = t.MethodByName("AbortTransaction")
+	case "AfterRestore":
+		_, found = t.MethodByName("AfterRestore")
+	case "BeforeBarrier":
+		_, found = t.MethodByName("BeforeBarrier")
 	case "BorrowsRecords":
 		_, found = t.MethodByName("BorrowsRecords")
+	case "CheckpointAborted":
+		_, found = t.MethodByName("CheckpointAborted")
+	case "CheckpointCompleted":
+		_, found = t.MethodByName("CheckpointCompleted")
+	case "CheckpointHeld":
+		_, found = t.MethodByName("CheckpointHeld")
 	case "Clear":
 		_, found = t.MethodByName("Clear")
 	case "Close":
 		_, found = t.MethodByName("Close")
 	case "Commit":
 		_, found = t.MethodByName("Commit")
+	case "Declare":
+		_, found = t.MethodByName("Declare")
 	case "Finish":
 		_, found = t.MethodByName("Finish")
 	case "Flush":
@@ -24,6 +36,8 @@ func hasMethod(t reflect.Type, name string) (found bool) {
 		_, found = t.MethodByName("Full")
 	case "GlobalState":
 		_, found = t.MethodByName("GlobalState")
+	case "Latency":
+		_, found = t.MethodByName("Latency")
 	case "NeedsCheckpoint":
 		_, found = t.MethodByName("NeedsCheckpoint")
 	case "NotifyCheckpointAborted":
@@ -36,6 +50,8 @@ func hasMethod(t reflect.Type, name string) (found bool) {
 		_, found = t.MethodByName("OnTimer")
 	case "Open":
 		_, found = t.MethodByName("Open")
+	case "Passes":
+		_, found = t.MethodByName("Passes")
 	case "Pause":
 		_, found = t.MethodByName("Pause")
 	case "Position":
@@ -48,10 +64,14 @@ func hasMethod(t reflect.Type, name string) (found bool) {
 		_, found = t.MethodByName("Resume")
 	case "SetWake":
 		_, found = t.MethodByName("SetWake")
+	case "Snapshot":
+		_, found = t.MethodByName("Snapshot")
 	case "SnapshotState":
 		_, found = t.MethodByName("SnapshotState")
 	case "State":
 		_, found = t.MethodByName("State")
+	case "Uncommitted":
+		_, found = t.MethodByName("Uncommitted")
 	case "Unfinished":
 		_, found = t.MethodByName("Unfinished")
 	case "WindowState":

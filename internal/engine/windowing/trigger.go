@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 
+	"github.com/flink-go/flink-go/internal/engine/function"
 	backend "github.com/flink-go/flink-go/internal/engine/state"
 )
 
@@ -77,7 +79,15 @@ func (t customTrigger) bind(sc *backend.Scope, _ string) (Trigger, error) {
 	return t, nil
 }
 
-func (customTrigger) fault(usage) error { return nil }
+func (t customTrigger) fault(usage) error {
+	m := function.Methods{Object: t.object}
+	m.Expect("State() []state.Descriptor", function.Is[interface{ State() []backend.Descriptor }](t.object))
+	m.Unsupported("a trigger", "Open", "SnapshotState", "NotifyCheckpointComplete")
+	if len(m.Faults) > 0 {
+		return errors.New(strings.Join(m.Faults, "; "))
+	}
+	return nil
+}
 
 func (customTrigger) unfired(Spec) unfiredPolicy { return reportUnfired }
 
