@@ -45,26 +45,48 @@ func (s *List[V]) Len(ctx Context) int { return bindingOf(&s.handle, ctx).countE
 func (s *List[V]) Clear(ctx Context) { bindingOf(&s.handle, ctx).list.Clear() }
 
 func (b *binding) eachElement(yield func(v any) bool) {
+	expired := false
+	defer func() { b.afterListRead(expired) }()
 	if b.hidesExpired() && b.onRead {
 		b.list.Filter(func(t any) bool {
-			expired := b.isExpired(t)
+			drop := b.isExpired(t)
 			b.renew(t)
-			return expired
+			return drop
 		})
 	}
 	b.loops++
 	defer func() { b.loops-- }() // an error policy may continue after a panic in the loop
-	b.list.Each(func(stored any) bool { return !b.visible(stored) || yield(b.copyOut(b.unwrap(stored))) })
+	b.list.Each(func(stored any) bool {
+		if !b.visible(stored) {
+			expired = true
+			return true
+		}
+		return yield(b.copyOut(b.unwrap(stored)))
+	})
+}
+
+// afterListRead removes the expired elements that a read has found, and examines other keys.
+func (b *binding) afterListRead(foundExpired bool) {
+	if foundExpired && b.loops == 0 {
+		b.list.Filter(b.isExpired)
+	}
+	if b.hidesExpired() {
+		b.sweep()
+	}
 }
 
 func (b *binding) countElements() (n int) {
 	if !b.hidesExpired() {
 		return b.list.Len()
 	}
+	expired := false
 	for t := range b.list.Each {
-		if !b.isExpired(t) {
+		if b.isExpired(t) {
+			expired = true
+		} else {
 			n++
 		}
 	}
+	b.afterListRead(expired)
 	return n
 }

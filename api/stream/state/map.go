@@ -104,10 +104,16 @@ func (b *binding) deleteEntry() bool {
 }
 
 func (b *binding) eachEntry(yield func(k, v any) bool) {
+	if b.hidesExpired() {
+		b.sweep()
+	}
 	b.loops++
 	defer func() { b.loops-- }() // an error policy may continue after a panic in the loop
 	b.entries.Each(func(k, stored any) bool {
 		if !b.visible(stored) {
+			if b.loops == 1 { // An outer loop allows only its current entry to be deleted.
+				b.entries.Delete(k)
+			}
 			return true
 		}
 		if b.ttl != nil && b.onRead {
@@ -122,9 +128,12 @@ func (b *binding) countEntries() (n int) {
 	if !b.hidesExpired() {
 		return b.entries.Len()
 	}
-	for _, t := range b.entries.Each {
+	b.sweep()
+	for k, t := range b.entries.Each {
 		if !b.isExpired(t) {
 			n++
+		} else if b.loops == 0 {
+			b.entries.Delete(k)
 		}
 	}
 	return n

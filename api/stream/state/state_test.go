@@ -615,3 +615,34 @@ func TestTTLCannotBeAddedToValues(t *testing.T) {
 		}
 	}
 }
+
+func TestReadsRemoveExpiredElements(t *testing.T) {
+	for name, disk := range backends {
+		for _, key := range []int{0, 1} { // The elements belong to key 0, and only the other key sweeps.
+			ttl := state.TTL(time.Second, state.Cleanup(5*key))
+			list, table := state.NewList[int]("list", ttl), state.NewMap[int, int]("map", ttl)
+			for how, read := range map[string]func(*subtask) int{
+				"Len": func(s *subtask) int { return list.Len(s) + table.Len(s) },
+				"All": func(s *subtask) int { return len(slices.Collect(list.All(s))) + len(maps.Collect(table.All(s))) },
+			} {
+				ctx := newSubtaskOn(t, disk(), list, table)
+				ctx.key(0)
+				for i := range 3 {
+					list.Add(ctx, i)
+					table.Put(ctx, i, i)
+				}
+				for range 20 {
+					ctx.now += 1000
+					ctx.key(key)
+					if read(ctx) != 0 {
+						t.Fatalf("%s: %s shows expired elements", name, how)
+					}
+				}
+				ctx.key(2)
+				if name == "heap" && ctx.rows.Len() != 0 {
+					t.Errorf("%s of key %d has left %d rows", how, key, ctx.rows.Len())
+				}
+			}
+		}
+	}
+}
