@@ -61,6 +61,9 @@ type Program struct {
 	// Dir is the client's working directory. If it exists on a worker's machine, the worker starts there, so that
 	// relative paths mean the same as in the client. Otherwise the worker starts in a directory of its own.
 	Dir string `json:"dir,omitempty"`
+	// Zone is the variable TZ of the client that has submitted the job. Unless it is "", workers get it in place of
+	// their TaskManager's. An upgrade keeps it.
+	Zone string `json:"zone,omitempty"`
 	// Settings are the configuration keys that the client gave for this job (-p, -D): a worker needs the same ones
 	// to build the same graph.
 	Settings map[string]string `json:"settings,omitempty"`

@@ -31,6 +31,7 @@ func (s *Server) upgrade(ctx context.Context, q *query) (any, error) {
 		if id := q.values.Get("jar"); id != "" {
 			g, err = s.planUpgrade(ctx, q, id, old.Program, in)
 		} else if g, err = s.receiveJob(ctx, q); err == nil {
+			g.Program.Zone = old.Program.Zone
 			g, err = s.inheritSecrets(ctx, g, old.Program.Settings)
 		}
 		if err == nil {
@@ -208,7 +209,7 @@ func (s *Server) jobProgram(ctx context.Context, q *query) (any, error) {
 	p := &j.Graph.Program
 	out := rest.JobProgram{
 		Args: append([]string{}, p.Args...), Settings: map[string]string{},
-		Env: append([]string{}, slices.Sorted(maps.Keys(p.Env))...), Withheld: []string{},
+		Env: append([]string{}, slices.Sorted(maps.Keys(p.Env))...), Withheld: []string{}, Zone: p.Zone,
 	}
 	spec, _ := sqljob.Of(p)
 	out.StoredTables, out.Subscribes = spec.ShownFacts(), spec.Subscribes

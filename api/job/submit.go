@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/client/healthwatch"
 	"github.com/flink-go/flink-go/internal/client/joblog"
+	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
@@ -68,6 +70,9 @@ func submit(ctx context.Context, g *graph.JobGraph, r *role) (*Result, error) {
 	}
 	defer client.Close()
 	g.Program.Args, g.Program.Env, g.Program.Files = os.Args[1:], forwarded, sideFiles.all()
+	if filepath.Base(os.Args[0]) != sqljob.ProgramName { // A script carries its zone itself.
+		g.Program.Zone = os.Getenv("TZ")
+	}
 	if dir, err := os.Getwd(); err == nil { // without it relative paths do not work there either
 		g.Program.Dir = dir
 	}

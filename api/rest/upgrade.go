@@ -44,6 +44,8 @@ type JobProgram struct {
 	Args     []string          `json:"programArgsList"`
 	Settings map[string]string `json:"flinkConfiguration"`
 	Env      []string          `json:"environmentNames"`
+	// Zone is the variable TZ that workers get unless Env names it, or "" if they have their TaskManager's.
+	Zone string `json:"timeZone,omitempty"`
 	// Withheld names the settings that may be secret. The cluster adds those that the new program does not set.
 	Withheld []string `json:"withheldKeys"`
 	// StoredTables are the definitions that a SQL job has looked up, as in catalogs. The content is opaque.

@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/cmd/internal/envscan"
@@ -66,8 +68,10 @@ func forwardEnv(environ, flags []string) ([]string, error) {
 }
 
 // checkEnv refuses a program that reads a variable which is set here but not in its workers: it would compute another
-// result on the cluster. client may be nil.
-func checkEnv(ctx context.Context, binary string, environ []string, c *conf.Config, client *rest.Client) error {
+// result on the cluster. client may be nil. It warns where it cannot be sure.
+func (a *app) checkEnv(
+	ctx context.Context, binary string, environ []string, c *conf.Config, client *rest.Client,
+) error {
 	list, _ := lookupEnv(environ, envForward)
 	if list != "" {
 		content, err := os.ReadFile(binary)
@@ -78,22 +82,66 @@ func checkEnv(ctx context.Context, binary string, environ []string, c *conf.Conf
 			return usage("--env: %s was built with a release of flink-go that cannot forward variables; rebuild it", binary)
 		}
 	}
-	read, _ := envscan.Names(binary) // a wrapper script cannot be scanned, and may still start a job
+	program, err := envscan.Scan(binary)
+	if err != nil {
+		return nil //nolint:nilerr // a wrapper script cannot be scanned, and may still start a job
+	}
+	a.warnOfMachine(program, binary, environ)
 	provided := slices.Concat(strings.Split(list, ","), conf.WorkerEnv.Get(c))
-	missing := slices.DeleteFunc(read, func(name string) bool {
-		_, set := lookupEnv(environ, name)
-		return !set || setByWorker(name) || ofMachine(name) || lists(provided, name)
-	})
+	var missing []string
+	for _, entry := range environ {
+		name, _, _ := strings.Cut(entry, "=")
+		reaches := name == "TZ" || setByWorker(name) || ofMachine(name) || lists(provided, name)
+		if !reaches && !slices.Contains(missing, name) && (program.Reads(name) || program.MayRead(name)) {
+			missing = append(missing, name)
+		}
+	}
+	slices.Sort(missing)
 	if len(missing) > 0 && client != nil {
 		provided = clusterWorkerEnv(ctx, client)
 		missing = slices.DeleteFunc(missing, func(name string) bool { return lists(provided, name) })
 	}
+	doubtful := slices.DeleteFunc(slices.Clone(missing), program.Reads)
+	if len(doubtful) > 0 {
+		a.warnOnce("the program computes the names of environment variables, and may read some that are set here but " +
+			"not in its workers: if so, forward them with --env " + strings.Join(doubtful, " --env "))
+	}
+	missing = slices.DeleteFunc(missing, func(name string) bool { return !program.Reads(name) })
 	if len(missing) == 0 {
 		return nil
 	}
 	return fmt.Errorf("the program reads environment variables that are set here but not in its workers: %s\n"+
 		"Forward them with --env %s, or unset them. If the TaskManagers provide them, add -D '%s=+%s'",
 		strings.Join(missing, ", "), strings.Join(missing, " --env "), conf.WorkerEnv.Key, strings.Join(missing, ";+"))
+}
+
+// warnOfMachine warns of the files and the time zone that a program takes from this machine.
+func (a *app) warnOfMachine(program *envscan.Program, binary string, environ []string) {
+	files, dirs := slices.Clone(program.Files), []string{".", filepath.Dir(binary)}
+	for _, dir := range dirs {
+		entries, _ := os.ReadDir(dir) // The constant names remain.
+		for _, e := range entries {
+			if program.MayOpen(e.Name()) {
+				files = append(files, e.Name())
+			}
+		}
+	}
+	for _, name := range files {
+		has := func(dir string) bool {
+			info, err := os.Stat(filepath.Join(dir, name))
+			return err == nil && info.Mode().IsRegular()
+		}
+		if !filepath.IsAbs(name) && slices.ContainsFunc(dirs, has) {
+			a.warnOnce(fmt.Sprintf("the program seems to open %s, which workers on other machines do not have: read "+
+				"it with job.ReadFile, which ships it with the job", name))
+		}
+	}
+	_, given := lookupEnv(environ, "TZ")
+	zone, _ := time.Now().Zone()
+	if program.UsesCalendar && !given && zone != "UTC" {
+		a.warnOnce("local times are in " + zone + " here, but workers use the zone of their own machine: if results " +
+			"depend on it, choose one with --env TZ=Area/City")
+	}
 }
 
 // lists reports whether the entries of worker.env name a variable.

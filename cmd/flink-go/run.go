@@ -168,7 +168,7 @@ func (a *app) run(ctx context.Context, f runFlags, args []string) error {
 	if target == "local" {
 		return ch.run(ctx)
 	}
-	if err := checkEnv(ctx, ch.path, ch.environ, c, nil); err != nil {
+	if err := a.checkEnv(ctx, ch.path, ch.environ, c, nil); err != nil {
 		return err
 	}
 	return a.runPerJob(ctx, c, ch, f.detached)

@@ -45,7 +45,7 @@ func (a *app) buildFor(
 	if here, err = p.build(ctx, local, a.err); err != nil {
 		return "", "", err
 	}
-	if err := checkEnv(ctx, here, environ, c, client); err != nil || remote.name == local.name {
+	if err := a.checkEnv(ctx, here, environ, c, client); err != nil || remote.name == local.name {
 		return here, here, err
 	}
 	there, err = p.build(ctx, remote, a.err)

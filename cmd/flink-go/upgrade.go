@@ -268,7 +268,21 @@ func (a *app) upgradeEnviron(old rest.JobProgram, settings, forward []string) ([
 		}
 		forward = append(forward, name)
 	}
-	return a.programEnviron(append(definesOf(old), settings...), forward)
+	environ, err := a.programEnviron(append(definesOf(old), settings...), forward)
+	names, _ := lookupEnv(environ, envForward)
+	zone, _ := lookupEnv(environ, "TZ")
+	isSQL := len(old.Args) > 0 && old.Args[0] == sqljob.Verb // A script carries its zone itself.
+	if isSQL || slices.Contains(strings.Split(names, ","), "TZ") || zone == old.Zone {
+		return environ, err
+	}
+	if zone != "" {
+		a.warnOnce(fmt.Sprintf("the job keeps its time zone, %s: to change it to %s, give --env TZ",
+			cmp.Or(old.Zone, "that of its TaskManagers"), zone))
+	}
+	if old.Zone != "" {
+		environ = append(environ, "TZ="+old.Zone)
+	}
+	return environ, err
 }
 
 // planUpgrade returns the graph of a program as a submission would have it, and the binary for the cluster.

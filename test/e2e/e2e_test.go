@@ -43,7 +43,8 @@ var furtherMains = []string{
 	"./cmd/jobmanager", "./cmd/taskmanager", "./examples/wordcount", "./test/e2e/programs/faulty",
 	"./test/e2e/programs/golden", "./test/e2e/programs/held", "./test/e2e/programs/accounts",
 	"./test/e2e/programs/hoard", "./test/e2e/programs/staged", "./test/e2e/programs/wide",
-	"./test/e2e/programs/backlog", "./test/e2e/programs/sums", "./test/chaos", "./test/chaos/audit",
+	"./test/e2e/programs/backlog", "./test/e2e/programs/sums", "./test/e2e/programs/renames",
+	"./test/chaos", "./test/chaos/audit",
 	"./test/differential",
 }
 

@@ -18,20 +18,27 @@ type call struct {
 }
 
 // registers holds the constants in Go's argument registers, in argument order; 0 is unknown. A string takes two.
-type registers [8]uint64
+// The last is one that carries no argument, and which the compiler likes for a value that it only stores.
+type registers [9]uint64
 
 // decoder applies the instruction at the start of code to regs. It returns its size, and its target if it is a call.
 type decoder func(code []byte, pc uint64, regs *registers) (size int, target uint64)
 
 // calls decodes f from top to bottom. It ignores branches, because constant arguments are set right before a call.
-func (e *executable) calls(f *gosym.Func) []call {
+// It adds the addresses that it sees in those registers to mentioned.
+func (e *executable) calls(f *gosym.Func, mentioned map[uint64]bool) []call {
 	var calls []call
 	var regs registers
 	for pc, code := f.Entry, e.code.at(f.Entry, f.End-f.Entry); len(code) > 0; {
 		size, target := e.decode(code, pc, &regs)
+		for _, address := range regs {
+			if e.constants.at(address, 1) != nil {
+				mentioned[address] = true
+			}
+		}
 		if target != 0 {
 			c := call{target: target}
-			for i, length := range regs[1:] {
+			for i, length := range regs[1 : len(regs)-1] {
 				if text := e.constants.at(regs[i], length); len(text) > 0 && length <= maxConstant {
 					c.constants = append(c.constants, string(text))
 				}
@@ -58,7 +65,7 @@ func decodeAMD64(code []byte, pc uint64, regs *registers) (size int, target uint
 		to += x86asm.RAX - x86asm.EAX
 	}
 	i := slices.Index([]x86asm.Reg{
-		x86asm.RAX, x86asm.RBX, x86asm.RCX, x86asm.RDI, x86asm.RSI, x86asm.R8, x86asm.R9, x86asm.R10}, to)
+		x86asm.RAX, x86asm.RBX, x86asm.RCX, x86asm.RDI, x86asm.RSI, x86asm.R8, x86asm.R9, x86asm.R10, x86asm.RDX}, to)
 	if i < 0 || in.Op == x86asm.CMP || in.Op == x86asm.TEST {
 		return in.Len, 0
 	}

@@ -1,14 +1,14 @@
-// Package envscan finds the environment variables that a Go binary reads.
+// Package envscan finds the environment variables and files that a Go binary reads.
 //
 // Go has no hook to observe os.Getenv, so the package decodes the program's own functions and collects the string
 // constants that they pass to it, directly or through helpers. It also finds `env` and `envconfig` struct tags. Names
-// that are computed at run time, and variables that third-party libraries read, are not found.
+// that are computed at run time are recognized by their constant parts, also with viper and envconfig. Variables that
+// other libraries read for themselves are not found.
 package envscan
 
 import (
 	"debug/buildinfo"
 	"fmt"
-	"maps"
 	"net/url"
 	"os"
 	"regexp"
@@ -23,14 +23,30 @@ var (
 	structTag = regexp.MustCompile(`env(?:config)?:"([A-Za-z_][A-Za-z0-9_]*)[",]`)
 )
 
-// Names returns the sorted names of the variables that the binary at path reads.
-func Names(path string) ([]string, error) {
+// Program is what a binary takes from the machine on which it runs.
+type Program struct {
+	Names        []string // sorted, of the variables that it reads by a constant name
+	Files        []string // sorted, that it opens by a constant name
+	UsesCalendar bool     // it formats times or takes them apart, perhaps in the local zone
+
+	computed computedNames
+	paths    []string // see scan.mentions; empty unless it computes the name of a file
+}
+
+// MayOpen reports whether the program seems to open a file of this name, in any folder.
+func (p *Program) MayOpen(name string) bool {
+	begins := func(text string) bool { return strings.HasPrefix(strings.TrimLeft(text, "./"), name) }
+	return slices.Contains(p.Files, name) || strings.Contains(name, ".") && slices.ContainsFunc(p.paths, begins)
+}
+
+// Scan reads the binary at path.
+func Scan(path string) (*Program, error) {
 	info, err := buildinfo.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 	if info.Path == flinkGo+"/cmd/flink-go" { // It runs a SQL job, and its own variables are for the client.
-		return nil, nil
+		return &Program{}, nil
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -40,37 +56,89 @@ func Names(path string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("scan %s: %w", path, err)
 	}
-	names := map[string]bool{}
-	for _, tag := range structTag.FindAllSubmatch(content, -1) {
-		names[string(tag[1])] = true
-	}
-	readers, expanders := map[uint64]bool{}, map[uint64]bool{} // by entry address
-	callers := map[uint64][]call{}
+	s := &scan{content, exe.constants, map[uint64]string{}, map[uint64][]call{}, map[uint64]bool{}}
 	modules := ownModules(info)
 	for i := range exe.functions {
-		switch f := &exe.functions[i]; {
-		case f.Name == "os.Getenv", f.Name == "os.LookupEnv", f.Name == "syscall.Getenv":
-			readers[f.Entry] = true
-		case f.Name == "os.ExpandEnv", f.Name == "os.Expand":
-			expanders[f.Entry] = true
-		case isOwn(f.PackageName(), modules):
-			callers[f.Entry] = exe.calls(f)
+		f := &exe.functions[i]
+		s.functions[f.Entry] = f.Name
+		if isOwn(f.PackageName(), modules) {
+			s.callers[f.Entry] = exe.calls(f, s.mentioned)
 		}
 	}
-	addHelpers(readers, callers)
-	for _, calls := range callers {
+	readers := s.named("os.Getenv", "os.LookupEnv", "syscall.Getenv")
+	addHelpers(readers, s.callers)
+	calendar := s.named("time.Time.Format", "time.Time.Date", "time.Time.Clock", "time.Time.Year", "time.Time.Month",
+		"time.Time.Day", "time.Time.Weekday", "time.Time.Hour", "time.Time.absSec", "time.Time.AddDate")
+	p := &Program{Names: s.variables(readers), computed: s.computedNames(readers)}
+	p.UsesCalendar = len(s.callsOf(calendar)) > 0
+	openers := s.named("os.ReadFile", "os.Open")
+	if slices.ContainsFunc(s.callsOf(openers), func(c call) bool { return len(c.constants) == 0 }) {
+		p.paths = s.mentions()
+	}
+	addHelpers(openers, s.callers)
+	p.Files = s.arguments(openers)
+	slices.Sort(p.Files)
+	return p, nil
+}
+
+// scan is a binary whose own functions are decoded. Its maps go by address.
+type scan struct {
+	content   []byte
+	constants section
+	functions map[uint64]string
+	callers   map[uint64][]call // the program's own functions
+	mentioned map[uint64]bool   // the constants that they load
+}
+
+// named returns the functions whose names begin with one of some texts.
+func (s *scan) named(prefixes ...string) map[uint64]bool {
+	found := map[uint64]bool{}
+	for entry, name := range s.functions {
+		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+			found[entry] = true
+		}
+	}
+	return found
+}
+
+func (s *scan) callsOf(targets map[uint64]bool) (found []call) {
+	for _, calls := range s.callers {
 		for _, c := range calls {
-			for _, text := range c.constants {
-				if readers[c.target] {
-					names[text] = true
-				} else if expanders[c.target] {
-					os.Expand(text, func(name string) string { names[name] = true; return "" })
-				}
+			if targets[c.target] {
+				found = append(found, c)
 			}
 		}
 	}
-	maps.DeleteFunc(names, func(name string, _ bool) bool { return !validName.MatchString(name) })
-	return slices.Sorted(maps.Keys(names)), nil
+	return found
+}
+
+// arguments returns the constants that the program passes to some functions.
+func (s *scan) arguments(targets map[uint64]bool) (texts []string) {
+	for _, c := range s.callsOf(targets) {
+		texts = append(texts, c.constants...)
+	}
+	return texts
+}
+
+func (s *scan) variables(readers map[uint64]bool) []string {
+	names := s.arguments(readers)
+	for _, tag := range structTag.FindAllSubmatch(s.content, -1) {
+		names = append(names, string(tag[1]))
+	}
+	for _, text := range s.arguments(s.named("os.Expand")) {
+		os.Expand(text, func(name string) string { names = append(names, name); return "" })
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return !validName.MatchString(name) })
+}
+
+// mentions returns texts that each begin with a constant of the program, whose length is unknown.
+func (s *scan) mentions() (texts []string) {
+	const kept = 64
+	for address := range s.mentioned {
+		texts = append(texts, string(s.constants.at(address, kept)))
+	}
+	return texts
 }
 
 // addHelpers adds to readers the functions that pass a name on to one, such as getenv(name, fallback).

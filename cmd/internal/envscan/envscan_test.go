@@ -20,14 +20,52 @@ func TestNames(t *testing.T) {
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %v\n%s", platform, err, out)
 		}
-		if got, err := Names(binary); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%v: got %v, %v; want %v", platform, got, err, want)
+		got, err := Scan(binary)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.Equal(got.Names, want) {
+			t.Errorf("%v: got %v, want %v", platform, got.Names, want)
 		}
 	}
 }
 
 func TestNotAGoProgram(t *testing.T) {
-	if names, err := Names("envscan.go"); err == nil {
+	if names, err := Scan("envscan.go"); err == nil {
 		t.Errorf("got %v, want an error", names)
+	}
+}
+
+func TestComputedNamesAndFiles(t *testing.T) {
+	binary := filepath.Join(t.TempDir(), "program")
+	if out, err := exec.Command("go", "build", "-o", binary, "./testdata/computed").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	p, err := Scan(binary)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{
+		"SHOP_PORT": "reads", "SHOP_DB_HOST": "reads", "SHOP_MIN_AMOUNT": "reads", "LIMIT_EU": "reads", "SHARD_3": "reads",
+		"SHOP_OTHER": "may read", "FROM_TABLE": "may read",
+		"PORT_OF_CALL": "may read", "KUBERNETES_SERVICE_PORT": "", "USER": "", "JAVA_HOME": "",
+	} {
+		got := ""
+		if p.Reads(name) {
+			got = "reads"
+		} else if p.MayRead(name) {
+			got = "may read"
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+	for name, want := range map[string]bool{"rules.json": true, "rates.csv": true, "near.txt": true, "other.txt": false} {
+		if p.MayOpen(name) != want {
+			t.Errorf("%s: want %v", name, want)
+		}
+	}
+	if !p.UsesCalendar {
+		t.Error("the use of the local zone was not found")
 	}
 }

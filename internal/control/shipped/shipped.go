@@ -71,6 +71,9 @@ func masked(values map[string]string) map[string]string {
 // process may use. The caller appends its own entries, so that a client cannot override them.
 func Environ(p *graph.Program, dir string) ([]string, error) {
 	var environ []string
+	if p.Zone != "" { // A forwarded TZ comes later, and so applies.
+		environ = append(environ, "TZ="+p.Zone)
+	}
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
 		environ = append(environ, name+"="+string(p.Env[name]))
 	}

@@ -201,6 +201,9 @@ func (p *program) planAfter(
 	next.ID, next.Restore = running.ID, graph.Restore{}
 	own := &next.Program
 	own.Name, own.Args, own.Env = p.name, p.args, map[string][]byte{}
+	if running.Program.Zone != "" {
+		own.Zone = os.Getenv("TZ") // with which it was planned
+	}
 	for _, name := range forward {
 		if value, set := os.LookupEnv(name); set {
 			own.Env[name] = []byte(value)
