@@ -16,6 +16,16 @@ import (
 // stderrOf runs an embedded job with the default settings and returns what it printed on standard error.
 func stderrOf(t *testing.T, build func(numbers *stream.Stream[uint64])) string {
 	t.Helper()
+	return stderrWhile(t, func() error {
+		_, err := job.Execute(t.Context(), "warnings", func(env *stream.Env) {
+			build(stream.From(env.Parallelism(2), datagen.Generate(func(n uint64) uint64 { return n }, datagen.Count(20))))
+		})
+		return err
+	})
+}
+
+func stderrWhile(t *testing.T, run func() error) string {
+	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
 	if err != nil {
 		t.Fatal(err)
@@ -23,9 +33,7 @@ func stderrOf(t *testing.T, build func(numbers *stream.Stream[uint64])) string {
 	defer f.Close()
 	defer func(was *os.File) { os.Stderr = was }(os.Stderr)
 	os.Stderr = f
-	if _, err := job.Execute(t.Context(), "warnings", func(env *stream.Env) {
-		build(stream.From(env.Parallelism(2), datagen.Generate(func(n uint64) uint64 { return n }, datagen.Count(20))))
-	}); err != nil {
+	if err := run(); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(f.Name())

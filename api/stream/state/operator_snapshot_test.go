@@ -280,7 +280,7 @@ func TestTypesOfStateThatIsUsedLateEvolve(t *testing.T) {
 
 func TestOperatorStateIsTrackedByName(t *testing.T) {
 	scope := memory.NewBudget(1<<20, 1).NewScope()
-	u := &unkeyed{*operatorstate.New(func() context.Context { return scope.Context(t.Context(), "op", 0) })}
+	u := &unkeyed{*operatorstate.New(func() context.Context { return scope.Context(t.Context(), "op", 0) }, nil)}
 	rules, waiting := state.NewBroadcast[int, string]("rules"), state.NewOperatorList[string]("waiting")
 	doc := strings.Repeat("x", 1<<20)
 	want := func(name string, docs int64) {
