@@ -252,6 +252,7 @@ paths:
                   programArgsList: {type: array, items: {type: string}}
                   flinkConfiguration: {type: object, additionalProperties: {type: string}}
                   environmentNames: {type: array, items: {type: string}}
+                  timeZone: {type: string, description: The variable TZ of the client that has submitted the job.}
                   withheldKeys: {type: array, items: {type: string}}
                   storedTables: {type: object, description: The definitions that a SQL job has looked up. It is opaque.}
                   subscribes: {type: object, description: "The columns that a SQL job reads, by topic."}
@@ -1090,7 +1091,7 @@ components:
                   data: {type: array, items: {type: object, required: [kind, fields]}}
     Done: {description: Done., content: {application/json: {schema: {type: object}}}}
     Triggered:
-      description: The operation has begun.
+      description: The operation has begun. If an upgrade or a rollback drops fields of state, the list warnings names them.
       content: {application/json: {schema: {type: object, required: [request-id], properties: {request-id: {type: string}}}}}
     Error:
       description: What is wrong, and what would be right.
