@@ -80,7 +80,8 @@ func (p *Program) Reads(name string) bool {
 }
 
 // ofSession are the first words of variables that a login or a tool sets.
-var ofSession = strings.Fields("USER PWD SHELL TERM MAIL DISPLAY EDITOR LESS LS LC SSH XDG HTTP HTTPS NO GO CGO CI FLINK")
+var ofSession = strings.Fields(
+	"USER PWD SHELL TERM MAIL DISPLAY EDITOR LESS LS LC SSH XDG HTTP HTTPS NO GO CGO CI FLINK")
 
 // MayRead reports whether the program computes names, and has a constant that begins with the first word of this one.
 func (p *Program) MayRead(name string) bool {

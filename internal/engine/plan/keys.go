@@ -42,7 +42,8 @@ func canHold(parts []reflect.Type, key reflect.Type) bool {
 		}
 	}
 	lacks := func(field reflect.Type) bool { return !canHold(parts, field) }
-	return slices.ContainsFunc(parts, holds) || key.Kind() == reflect.Struct && !slices.ContainsFunc(fieldTypes(key), lacks)
+	return slices.ContainsFunc(parts, holds) ||
+		key.Kind() == reflect.Struct && !slices.ContainsFunc(fieldTypes(key), lacks)
 }
 
 func fieldTypes(t reflect.Type) (all []reflect.Type) {

@@ -21,10 +21,11 @@ const maxDepth = 8
 // Of returns the order of records by a hash of their key. hash gets a pointer to the record, and its last result.
 // parts are the types of the fields that it reads.
 func Of(hash func(record any, last uint64) uint64, parts ...reflect.Type) *plan.KeyOrder {
-	return &plan.KeyOrder{Key: &operators.Key{Type: reflect.TypeFor[uint64](), Parts: parts, Select: func(key, record any) {
+	selectKey := func(key, record any) {
 		k := key.(*uint64)
 		*k = hash(record, *k)
-	}}}
+	}
+	return &plan.KeyOrder{Key: &operators.Key{Type: reflect.TypeFor[uint64](), Parts: parts, Select: selectKey}}
 }
 
 // Columns returns the order of records by some columns of the struct that row points to. It has no key if there are no

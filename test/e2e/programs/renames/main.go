@@ -1,5 +1,5 @@
-// Command renames counts records in a state whose struct its argument chooses. It fails the job if the count is lost, or
-// if its workers are not in the time zone of Tokyo.
+// Command renames counts records in a state whose struct its argument chooses. It fails the job if the count is lost,
+// or if its workers are not in the time zone of Tokyo.
 package main
 
 import (
