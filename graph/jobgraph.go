@@ -48,6 +48,8 @@ type JobGraph struct {
 	UndoesRenames bool `json:"undoesRenames,omitempty"`
 	// Lineage has the operators in the order of the program, or none in earlier releases. Not part of the hash.
 	Lineage []Origin `json:"lineage,omitempty"`
+	// Topics has the sinks and sources of job pipelines, or none in earlier releases. Not part of the hash.
+	Topics []TopicUse `json:"topics,omitempty"`
 	// Warnings are findings that do not stop the job, such as a stateful operator without a uid.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -65,6 +65,8 @@ type StreamNode struct {
 	// side, but accepts any order. It can be chained to input 0, and a source in that chain then waits for the end of
 	// input 1. Such a job cannot take checkpoints.
 	EarlyInput bool
+	// TopicUse is nil unless it is a sink or a source of a job pipeline.
+	TopicUse *TopicUse
 }
 
 // Chaining says with which neighbors a node may share a task.

@@ -186,6 +186,7 @@ func (t *translation) build() *Compiled {
 			}
 		}
 	}
+	job.Topics = t.topics()
 	cutIntoStages(job, chains)
 	job.ComputeHash()
 	return c

@@ -291,11 +291,11 @@ func (s *Server) restoreOf(run *rest.JarRun, settings graph.Restore) (graph.Rest
 	if run.SavepointPath != "" {
 		r.Path = run.SavepointPath
 	}
-	if r.Path == "" {
-		return graph.Restore{}, nil
-	}
 	if run.AllowNonRestored != nil {
 		r.AllowNonRestored = *run.AllowNonRestored
+	}
+	if r.Path == "" { // Even a job without state may take fields away from subscribers.
+		return graph.Restore{AllowNonRestored: r.AllowNonRestored}, nil
 	}
 	if run.ClaimMode != "" {
 		r.Claim = run.ClaimMode == "CLAIM"

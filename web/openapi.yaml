@@ -604,6 +604,33 @@ paths:
       responses:
         "200": {description: It is undone., content: {application/json: {schema: {$ref: "#/components/schemas/Drain"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /registry/topics/check:
+    post:
+      operationId: checkTopics
+      summary: What a job would lack of the topics that it reads, and take from the subscribers of its own.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                topics: {type: array, items: {type: object}, description: Those of the job's graph.}
+                restores: {type: boolean, description: The job continues some state.}
+      responses:
+        "200":
+          description: A job with breaks needs allowNonRestoredState.
+          content:
+            application/json:
+              schema:
+                type: object
+                additionalProperties: false
+                properties:
+                  breaks:
+                    type: array
+                    items: {type: object, required: [text, remedy], properties: {text: {type: string}, remedy: {type: string}}}
+                  warnings: {type: array, items: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
   /topics:
     get:
       operationId: topics
@@ -1227,6 +1254,23 @@ components:
               unacknowledged: {type: integer, format: int64, description: Records that the publisher keeps for it because they are in no final checkpoint of its job.}
               epoch: {type: integer, format: int64, description: "The publisher's latest checkpoint up to which the subscriber has acknowledged everything."}
               credit: {type: integer, format: int64, description: Bytes that may be sent to its slowest subtask.}
+              reading:
+                type: object
+                description: "Absent if it is unknown: the subscriber has not connected yet, or either job is of an earlier release."
+                required: [fields]
+                additionalProperties: false
+                properties:
+                  fields: {type: array, items: {type: string}, description: The paths of the fields that it reads.}
+                  problems: {type: array, items: {type: string}, description: "Its fields that the topic lacks, or has with another type."}
+        type: {type: string, description: The name of the records' type.}
+        fields:
+          type: array
+          description: Only in the answer for one topic.
+          items:
+            type: object
+            required: [path, type]
+            additionalProperties: false
+            properties: {path: {type: string}, type: {type: string}}
         schema: {description: "Of the records; this and subtasks are in the answer for one topic."}
         subtasks:
           type: array

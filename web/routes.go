@@ -140,6 +140,7 @@ func (s *Server) routes() []route {
 		{get, "/registry/entries", s.registryEntries, Viewer},
 		{get, "/registry/topics", s.topicEntries, Submitter}, // includes the secrets of topics
 		{post, "/registry/topics", s.commitTopics, Submitter},
+		{post, "/registry/topics/check", s.checkTopics, Submitter},
 		{get, "/registry/members", s.registryMembers, Viewer},
 		{post, "/registry/members", s.addMember, Admin},
 		{put, "/registry/members/:memberid", s.replaceMember, Admin},

@@ -154,7 +154,8 @@ func (s *Server) reportState(ctx context.Context, running, next *graph.JobGraph,
 	if v.Refusal != nil {
 		out.Refusal = v.Refusal.Error()
 	}
-	return out, nil
+	err = s.reportTopics(ctx, next, &out)
+	return out, err
 }
 
 // latestCheckpoint reads the metadata of a job's latest checkpoint, and takes one if there is none.

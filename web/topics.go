@@ -26,7 +26,7 @@ func (s *Server) topics(ctx context.Context, q *query) (any, error) {
 		return nil, err
 	}
 	for i := range all {
-		all[i].Schema, all[i].Subtasks = nil, nil
+		all[i].Schema, all[i].Subtasks, all[i].Fields = nil, nil, nil
 	}
 	return rest.Topics{Topics: all}, nil
 }
@@ -184,7 +184,12 @@ func (s *Server) readTopics(ctx context.Context, only string) ([]rest.Topic, err
 			}
 		}
 	}
-	for _, t := range all {
+	contracts, err := s.monitor.Contracts(ctx, only)
+	if err != nil {
+		return nil, err
+	}
+	for i, t := range all {
+		showContract(&all[i], contracts[t.Name])
 		slices.SortFunc(t.Subscribers, func(a, b rest.Subscriber) int {
 			return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Job.String(), b.Job.String()))
 		})

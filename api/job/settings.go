@@ -57,7 +57,8 @@ func (r *role) settleRestore(c *conf.Config) {
 		}
 	}
 	path := conf.ExecutionStateRecoveryPath.Get(c)
-	if path == "" {
+	if path == "" { // Even a job without state may take fields away from subscribers.
+		r.restore.AllowNonRestored = conf.ExecutionStateRecoveryIgnoreUnclaimed.Get(c)
 		return
 	}
 	if abs, err := filepath.Abs(path); err == nil && r.name != "plan" && !strings.Contains(path, ":/") {

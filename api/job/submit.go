@@ -79,6 +79,9 @@ func submit(ctx context.Context, g *graph.JobGraph, r *role) (*Result, error) {
 	for _, w := range g.Warnings {
 		_, _ = fmt.Fprintln(os.Stderr, "warning:", w)
 	}
+	if err := r.checkTopics(ctx, client, g); err != nil {
+		return nil, &InvocationError{err}
+	}
 	if !r.detached && conf.ExecutionShutdownOnAttachedExit.Get(r.conf) {
 		g.ClientTimeout = conf.ClientHeartbeatTimeout.Get(r.conf)
 	}

@@ -1,12 +1,15 @@
 package rest
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/url"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
 )
 
 // Topic is what a job publishes to others, or what others wait for.
@@ -25,6 +28,20 @@ type Topic struct {
 	Subscribers []Subscriber    `json:"subscribers"`
 	Schema      json.RawMessage `json:"schema,omitempty"` // this and the subtasks: of a single topic only
 	Subtasks    []TopicSubtask  `json:"subtasks,omitempty"`
+	Type        string          `json:"type,omitempty"`   // the name of the records' type; "" if it is unknown
+	Fields      []TopicField    `json:"fields,omitempty"` // of a single topic only
+}
+
+// TopicField is a field of a topic's records.
+type TopicField struct {
+	Path string `json:"path"` // such as Lines.Price
+	Type string `json:"type"`
+}
+
+// SubscriberReading says what a subscriber gets of each record.
+type SubscriberReading struct {
+	Fields   []string `json:"fields"`             // the paths of those that it reads
+	Problems []string `json:"problems,omitempty"` // with those that the topic lacks, or has with another type
 }
 
 // Subscriber is a job that reads a topic, or one that was away when the publisher last heard of it. Its numbers are from the publisher, at most
@@ -38,6 +55,8 @@ type Subscriber struct {
 	Unacknowledged int64      `json:"unacknowledged"` // records that are not in a final checkpoint of its job: the publisher keeps them for it
 	Epoch          int64      `json:"epoch"`          // the publisher's latest checkpoint up to which it has acknowledged everything
 	Credit         int64      `json:"credit"`         // bytes that the publisher may send to its slowest subtask
+	// Reading is nil if it is unknown: the subscriber has not connected yet, or either job is of an earlier release.
+	Reading *SubscriberReading `json:"reading,omitempty"`
 }
 
 // TopicSubtask is where a subtask of a sink is reached.
@@ -80,4 +99,34 @@ func (c *Client) Topic(ctx context.Context, name string) (Topic, error) {
 func (c *Client) ForgetSubscriber(ctx context.Context, topic, subscriber string) error {
 	_, err := call[struct{}](ctx, c, request{op: "forget subscriber", id: subscriber, method: http.MethodDelete, path: "/topics/" + url.PathEscape(topic) + "/subscribers/" + url.PathEscape(subscriber)})
 	return err
+}
+
+// TopicQuestion describes a job that is about to start or switch.
+type TopicQuestion struct {
+	Topics   []graph.TopicUse `json:"topics"`
+	Restores bool             `json:"restores"` // it continues some state, and so the subscriptions of jobs that are stopped
+}
+
+// TopicFindings say what such a job lacks of the topics that it reads, and takes from the subscribers of its own.
+type TopicFindings struct {
+	Breaks   []TopicBreak `json:"breaks,omitempty"`
+	Warnings []string     `json:"warnings,omitempty"`
+}
+
+// TopicBreak is a reason for which a job is refused without allowNonRestoredState.
+type TopicBreak struct {
+	Text   string `json:"text"`
+	Remedy string `json:"remedy"`
+}
+
+// CheckTopics compares the sinks and sources of a job with the topics in the cluster's registry.
+func (c *Client) CheckTopics(ctx context.Context, q TopicQuestion) (TopicFindings, error) {
+	b, err := json.Marshal(q)
+	if err != nil {
+		return TopicFindings{}, err
+	}
+	return call[TopicFindings](ctx, c, request{
+		op: "check topics", method: http.MethodPost, path: "/registry/topics/check", kind: "application/json",
+		body: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil },
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/engine/plan"
 )
@@ -32,6 +33,8 @@ type SinkInfo struct {
 	Committer *plan.Committer
 	// Order is for this module's connectors. Others use KeyedSink.
 	Order *plan.KeyOrder
+	// TopicUse is for package netty. Others leave it nil.
+	TopicUse *graph.TopicUse
 }
 
 // DescribeSink returns sink with a description. If the result is wrapped in another Sink, To cannot see the description

@@ -3,6 +3,7 @@ package stream
 import (
 	"time"
 
+	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/engine/plan"
@@ -42,6 +43,8 @@ type Source[T any] struct {
 	// Topic is the pipeline topic that the source reads, if any. A job must not read its own output; see
 	// Pipelines.Reads.
 	Topic string
+	// TopicUse is for package netty. Others leave it nil.
+	TopicUse *graph.TopicUse
 
 	// Enumerate discovers splits and hands them to found, in as many calls as it likes. It runs in subtask 0 on a
 	// goroutine of its own, so it may block; of ctx it uses what says where it is, Log, and Context, which ends with the
@@ -174,7 +177,7 @@ func From[T any](env *Env, src Source[T]) *Stream[T] {
 	p := &plan.Source{
 		Output: operators.TypeOf[T](), New: sources.New[*T], BadRecords: src.badRecords,
 		Parallelism: src.Parallelism, Unrepeatable: src.Unrepeatable, Topic: src.Topic, Faults: src.Faults,
-		NoEventTime: src.NoEventTime,
+		NoEventTime: src.NoEventTime, TopicUse: src.TopicUse,
 	}
 	p.Spec = sources.Spec{
 		Name: src.Name, Bounded: src.Bounded, Redistribute: src.Redistribute, Provisional: src.Provisional,

@@ -153,6 +153,8 @@ func (a *app) check(ctx context.Context, f runFlags, from string, args []string,
 	if refused == nil && asksSources {
 		refused = a.checkSources(ctx, f.script, meta, report)
 	}
+	_, broken := a.checkTopics(ctx, job, f.allowNonRestored)
+	refused = errors.Join(refused, broken)
 	if showsEdit {
 		how.edit.states, how.edit.result, how.edit.refusal = report.States, report.Result, refused
 		how.edit.usesConsent = verdict.UsesConsent

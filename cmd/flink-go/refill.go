@@ -167,8 +167,12 @@ func (a *app) checkRefill(ctx context.Context, f runFlags, args []string, id cor
 	f.refill = r
 	return a.withScript(ctx, f, args, id, func(a *app, f runFlags, program []string) (err error) {
 		if len(r.Refusals) == 0 {
-			if _, err := a.plan(ctx, f, program); err != nil {
+			job, err := a.plan(ctx, f, program)
+			if err != nil {
 				return err
+			}
+			if _, err := a.checkTopics(ctx, job, r.consent); err != nil {
+				r.Refusals, r.OK = append(r.Refusals, err.Error()), false
 			}
 		}
 		if how.asJSON {
@@ -189,7 +193,7 @@ func (a *app) refill(ctx context.Context, id core.JobID, job string, args []stri
 		return usage("--refill needs a SQL script.")
 	}
 	r := &refillReport{script: args[0], job: job, consent: how.AllowNonRestored}
-	f.refill, how.AllowNonRestored = r, false
+	f.refill, how.refillConsent, how.AllowNonRestored = r, r.consent, false
 	return a.withScript(ctx, f, args, id, func(a *app, f runFlags, program []string) error {
 		switch err := r.print(a.err); {
 		case err != nil:

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -90,14 +92,17 @@ func printTopics(out io.Writer, topics []rest.Topic) error {
 		return err
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(w, "TOPIC\tJOB\tNAME\tSUBTASKS\tDELIVERY\tSUBSCRIBERS\tMAX LAG\tREADS")
+	_, _ = fmt.Fprintln(w, "TOPIC\tJOB\tNAME\tSUBTASKS\tDELIVERY\tSUBSCRIBERS\tMAX LAG\tREADS\tTYPE")
 	for _, t := range topics {
 		most := int64(0)
 		for _, x := range t.Subscribers {
 			most = max(most, x.Lag)
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%d/%d\t%s\t%d\t%d\t%s\n", printable(t.Name), publisher(t), orDash(t.JobName), t.Registered, t.Parallelism, orDash(t.Delivery),
-			len(t.Subscribers), most, readsText(t))
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%d/%d\t%s\t%d\t%d\t%s\t%s\n", printable(t.Name), publisher(t), orDash(t.JobName), t.Registered, t.Parallelism, orDash(t.Delivery),
+			len(t.Subscribers), most, readsText(t), orDash(t.Type))
+	}
+	for _, t := range topics {
+		printProblems(w, t)
 	}
 	return w.Flush()
 }
@@ -138,5 +143,40 @@ func printTopic(out io.Writer, t rest.Topic) error {
 	for _, x := range t.Subscribers {
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\n", orDash(x.Name), x.Job, orDash(x.JobName), x.Connected, x.Lag, x.Unacknowledged, x.Epoch, conf.MemorySize(x.Credit))
 	}
+	printFields(w, t)
+	printProblems(w, t)
 	return w.Flush()
+}
+
+func subscriberName(x rest.Subscriber) string {
+	return printable(cmp.Or(x.Name, x.JobName, x.Job.String()))
+}
+
+// printFields shows the type of a topic, and who reads each field.
+func printFields(w io.Writer, t rest.Topic) {
+	_, _ = fmt.Fprintf(w, "\nType: %s\n", printable(cmp.Or(t.Type, "unknown")))
+	if len(t.Fields) > 0 {
+		_, _ = fmt.Fprintln(w, "FIELD\tTYPE\tREAD BY")
+	}
+	for _, f := range t.Fields {
+		var readers []string
+		for _, x := range t.Subscribers {
+			if x.Reading == nil {
+				readers = append(readers, subscriberName(x)+" (unknown)")
+			} else if slices.Contains(x.Reading.Fields, f.Path) {
+				readers = append(readers, subscriberName(x))
+			}
+		}
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\n", printable(f.Path), printable(f.Type), orDash(strings.Join(readers, ", ")))
+	}
+}
+
+// printProblems shows the fields that subscribers do not get.
+func printProblems(w io.Writer, t rest.Topic) {
+	for _, x := range t.Subscribers {
+		if x.Reading != nil && len(x.Reading.Problems) > 0 {
+			_, _ = fmt.Fprintf(w, "warning: subscriber %s of %s: %s\n", subscriberName(x), printable(t.Name),
+				printable(strings.Join(x.Reading.Problems, "; ")))
+		}
+	}
 }

@@ -29,6 +29,8 @@ type switchFlags struct {
 	refills   bool
 	script    string     // "" unless the program is a SQL script
 	successor core.JobID // that continues a job which has ended
+
+	refillConsent bool // the cluster needs that of a refill only for topics
 }
 
 func (f *switchFlags) add(a *app, c *cobra.Command) {
@@ -211,6 +213,9 @@ func (a *app) upgrade(ctx context.Context, id core.JobID, args []string, f runFl
 			return err
 		}
 	}
+	// The cluster gives any refusal, together with those about state.
+	breaks, _ := a.checkTopics(ctx, next, how.AllowNonRestored || how.refillConsent)
+	how.AllowNonRestored = how.AllowNonRestored || breaks && how.refillConsent
 	if _, err := session.Visit(ctx, f.visits...); err != nil {
 		return err
 	}

@@ -63,7 +63,8 @@ func (verbatim) Append(dst []byte, v *encoded) []byte { return append(dst, v.rec
 // Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func BatchSink[T any](topic string, format BatchFormat[T], opts ...Option) stream.Sink[T] {
 	o := newOptions(opts)
-	return stream.DescribeSink(o.describe("Sink", topic), func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
+	info := o.describe("Sink", topic, format.Schema)
+	return stream.DescribeSink(info, func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
 		s := &NettySink[encoded]{topic: topic, o: o, codec: verbatim{}, schemaJSON: format.Schema}
 		if format.RequestSnapshot != nil {
 			groups, subtask := ctx.MaxParallelism(), ctx.SubtaskIndex()
@@ -144,7 +145,12 @@ type BatchDecoder[T any] interface {
 //
 // Deprecated: It exists only for the SQL engine. Use api/table, or this package's functions for records.
 func BatchSource[T any](topic string, maxRows int, newDecoder func() BatchDecoder[T], opts ...Option) stream.Source[T] {
-	src, shared := Source[T](topic, opts...), newOptions(opts)
+	shared := newOptions(opts)
+	described, isDescribed := newDecoder().(describedDecoder)
+	if isDescribed {
+		shared.reading = described.Reading()
+	}
+	src := newSource[T](topic, shared)
 	src.Open = func(ctx *stream.RuntimeContext) (stream.Reader[T], error) {
 		o := *shared
 		filling := function.FillingOf(ctx)

@@ -31,6 +31,7 @@ type inbox struct {
 	spare     spares // reusable payload buffers
 	port      *epoch.Port
 	account   *memory.Account // has the credit of all connections
+	warned    []string        // see checkFields; only the task uses it
 
 	mu          sync.Mutex
 	receiver    *subscription.Receiver

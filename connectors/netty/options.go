@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/control/contract"
 )
 
 // Option configures a Sink or a Source. The documentation of each option says which of them it applies to.
@@ -23,6 +25,9 @@ type options struct {
 	missing Missing      // empty means the configured default
 	pins    bool         // see hello.Pins
 	epochs  epochDecoder // nil unless it is an input of a materialized table
+	strict  bool         // see RequireFields
+
+	reading *contract.Reading // of a source; nil if it is unknown
 
 	// Options of both ends.
 	onSlow Slow
@@ -122,6 +127,12 @@ func OnMissing(m Missing) Option {
 	return option("OnMissing", forSource, func(o *options) { o.missing = m })
 }
 
+// RequireFields makes a source fail if the topic's records lack a field of its type. By default the field is zero, and
+// the job has a warning.
+func RequireFields() Option {
+	return option("RequireFields", forSource, func(o *options) { o.strict = true })
+}
+
 // WaitFor makes a sink wait for this many subscribers before it sends its first record. A subscriber that has
 // disconnected again still counts, unless it reads AtMostOnce.
 func WaitFor(subscribers int) Option {
@@ -153,9 +164,10 @@ func (o *options) register(ctx *stream.RuntimeContext) RegisterServerHandler {
 // claimPrefix is equal for the sinks that register their topics in the same way.
 func (o *options) claimPrefix() string { return fmt.Sprintf("netty/%p/", o.handler) }
 
-func (o *options) describe(name, topic string) stream.SinkInfo {
+func (o *options) describe(name, topic string, schema []byte) stream.SinkInfo {
 	return stream.SinkInfo{
 		Name: name, Faults: o.faults(topic, forSink), Claim: o.claimPrefix() + topic, NeedsAllTasks: true,
+		TopicUse: &graph.TopicUse{Topic: topic, Type: schema, CustomRegistry: o.handler != nil},
 	}
 }
 

@@ -12,6 +12,10 @@ import (
 // job then resumes from its position under the job's own subscriber name.
 func (o options) forRefill(pins bool) options {
 	o.name, o.delivery, o.missing, o.pins = "", AtMostOnce, FailOnMissing, pins
+	if o.reading != nil {
+		o.reading = new(*o.reading)
+		o.reading.Temporary = true
+	}
 	return o
 }
 

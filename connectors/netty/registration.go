@@ -36,11 +36,7 @@ func (r *registration) lease() time.Duration {
 // withdraw with each entry that must be removed when the job terminates.
 func (r *registration) open(ctx context.Context, withdraw func(topic string, r RegisterRecord)) (int64, error) {
 	name := r.topic.Name
-	slow := time.AfterFunc(warnAfter, func() {
-		notice(r.log, "waiting for the registry, or for the lease of the topic's previous publisher to expire",
-			"topic", name, "registry", registryName(r.handler))
-	})
-	defer slow.Stop()
+	defer warnIfSlow(r.log, r.handler, name).Stop()
 	for tries := 1; ; tries++ {
 		if err := r.handler.CreateTopicNode(ctx, r.topic); err != nil {
 			return 0, fmt.Errorf("publish topic %q: %w", name, classify(err))
@@ -64,8 +60,17 @@ func (r *registration) open(ctx context.Context, withdraw func(topic string, r R
 	}
 }
 
+// warnIfSlow logs that a sink waits for its registry, unless the timer is stopped soon.
+func warnIfSlow(log *slog.Logger, h RegisterServerHandler, topic string) *time.Timer {
+	return time.AfterFunc(warnAfter, func() {
+		notice(log, "waiting for the registry, or for the lease of the topic's previous publisher to expire",
+			"topic", topic, "registry", registryName(h))
+	})
+}
+
 // startRenewal renews the lease, if any, until close. It fails the task if another publisher takes over the topic.
-func (r *registration) startRenewal(task *stream.RuntimeContext) {
+// It calls renewed each time, because a registry that was replaced has lost the topic's contract.
+func (r *registration) startRenewal(task *stream.RuntimeContext, renewed func()) {
 	renewer, ok := r.handler.(LeaseRenewer)
 	if !ok {
 		return
@@ -93,6 +98,9 @@ func (r *registration) startRenewal(task *stream.RuntimeContext) {
 					"topic", r.topic.Name, "registry", registryName(r.handler), "cause", err)
 			}
 			failing = err != nil
+			if !failing {
+				renewed()
+			}
 		}
 	})
 }

@@ -48,6 +48,8 @@ type NettyServer struct {
 	resting     bool // housekeeping waits for chores, whose capacity is 1
 	chores      chan struct{}
 
+	contractChanged chan struct{} // capacity 1; see keepContract
+
 	account, index *memory.Account // of the frames in memory, and of the entries
 	counted        int64           // the part of account that the journals have
 	// Above spillAt, entries move to disk. Above blockAt, the task waits for that.
@@ -97,7 +99,7 @@ type serverConfig struct {
 
 func newServer(ctx context.Context, cfg serverConfig, journals []*journal, subscribers []*subscriber) *NettyServer {
 	s := &NettyServer{cfg: cfg, journals: journals, subscribers: map[string]*subscriber{}, waitFor: cfg.waitFor}
-	s.chores = make(chan struct{}, 1)
+	s.chores, s.contractChanged = make(chan struct{}, 1), make(chan struct{}, 1)
 	s.account = memory.Open(ctx, fmt.Sprintf("unacknowledged records of topic %q", cfg.topic))
 	s.index = memory.Track(ctx, fmt.Sprintf("the index of the unacknowledged records of topic %q", cfg.topic),
 		"let its subscribers catch up, or lower "+keyDisk)
@@ -414,6 +416,7 @@ func (s *NettyServer) dropSlowest() bool {
 // noteChange lets an idle job take a checkpoint with the new set of subscribers. The lock is held.
 func (s *NettyServer) noteChange() {
 	s.changed = true
+	s.reviewContract()
 	s.cfg.wake()
 }
 

@@ -26,7 +26,8 @@ import (
 // Each subtask is a server. A topic has one publisher at a time.
 func Sink[T any](topic string, opts ...Option) stream.Sink[T] {
 	o := newOptions(opts)
-	return stream.DescribeSink(o.describe("Sink", topic), func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
+	info := o.describe("Sink", topic, schemaText[T]())
+	return stream.DescribeSink(info, func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
 		return stream.RichSink(&NettySink[T]{topic: topic, o: o})(ctx)
 	})
 }
@@ -35,7 +36,7 @@ func Sink[T any](topic string, opts ...Option) stream.Sink[T] {
 // It receives them as a [stream.KeyedSink].
 func KeyedSink[T any, K comparable](topic string, key func(T) K, opts ...Option) stream.Sink[T] {
 	o := newOptions(opts)
-	info := o.describe("KeyedSink", topic)
+	info := o.describe("KeyedSink", topic, schemaText[T]())
 	hash, err := codec.HashFor[K]()
 	if err != nil {
 		info.Faults = append(info.Faults, fmt.Sprintf("key of topic %q: %v", topic, err))
@@ -50,6 +51,14 @@ func KeyedSink[T any, K comparable](topic string, key func(T) K, opts ...Option)
 		return stream.RichSink(&NettySink[T]{topic: topic, o: o, key: fmt.Sprintf("%T", *new(K)), group: group})(ctx)
 	})
 	return stream.KeyedSink(sink, key)
+}
+
+// schemaText returns the schema of T in JSON, or nil if T cannot be encoded. The sink reports that when it opens.
+func schemaText[T any]() (text []byte) {
+	if schema, err := codec.SchemaOf[T](); err == nil {
+		text, _ = json.Marshal(schema) // It has only strings and numbers.
+	}
+	return text
 }
 
 // NettySink is the sink operator in one subtask. Its methods run on the task's goroutine.
@@ -67,6 +76,8 @@ type NettySink[T any] struct {
 	remove     func() // removes the sink from this process's list of sinks
 	codec      interface{ Append(dst []byte, v *T) []byte }
 	schemaJSON []byte // record schema in JSON; Open sets it, unless BatchSink has
+
+	stopContract func() // see NettyServer.keepContract
 
 	requestSnapshot func()       // nil unless the topic is a table
 	serveReads      readServer   // nil unless its rows can be read
@@ -140,6 +151,9 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 			err = errors.Join(err, s.handler.Shutdown())
 		}
 	}()
+	if err := s.o.checkContract(ctx, s.handler, s.topic, described, &before); err != nil {
+		return err
+	}
 	listener, host, port, err := listen(ctx.Context(), ctx.Pipelines())
 	if err != nil {
 		return err
@@ -183,7 +197,8 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 		s.server.publishEpochs()
 	}
 	s.remove = ctx.Pipelines().Sinks.Add(s.topic, s.server.dismiss)
-	s.entry.startRenewal(ctx)
+	s.stopContract = s.server.keepContract(ctx.Context(), s.handler)
+	s.entry.startRenewal(ctx, s.server.reviewContract)
 	ctx.Throttle(s.server.throttled.Load)
 	ctx.PauseSources(s.server.stalled.Load)
 	s.begin()
@@ -204,10 +219,8 @@ func (s *NettySink[T]) describe() (schema *codec.Schema, err error) {
 	if s.codec, err = codec.For[T](); err != nil {
 		return nil, err
 	}
-	if schema, err = codec.SchemaOf[T](); err == nil {
-		s.schemaJSON, err = json.Marshal(schema)
-	}
-	return schema, err
+	s.schemaJSON = schemaText[T]()
+	return codec.SchemaOf[T]()
 }
 
 // register stores the server's address in the registry. See registration.open for the result.
@@ -421,6 +434,7 @@ func (s *NettySink[T]) Unfinished() bool {
 func (s *NettySink[T]) Close() error {
 	over := s.over || s.ended && s.server.finished() // a subscriber that connects only now does not reopen the topic
 	s.remove()
+	s.stopContract() // The end of the connections is no news about the subscribers.
 	s.entry.close()
 	if over {
 		s.server.confirmGoodbyes()

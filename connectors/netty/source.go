@@ -9,6 +9,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph/codec"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	"github.com/flink-go/flink-go/internal/control/subscription"
 	"github.com/flink-go/flink-go/internal/sys/memory"
 )
@@ -20,10 +21,20 @@ import (
 // Every subscriber gets every record, divided among its subtasks. The publisher may restart, move and rescale. The
 // source uses the publisher's timestamps and watermarks unless the program sets a watermark strategy. It ends when the
 // publisher's input ends.
+//
+// The fields of T are matched with the publisher's by name, and it needs consent to take one of them away.
 func Source[T any](topic string, opts ...Option) stream.Source[T] {
 	o := newOptions(opts)
+	if record, err := codec.SchemaOf[T](); err == nil { // Otherwise the source fails when it connects.
+		o.reading = &contract.Reading{Record: record, Strict: o.strict}
+	}
+	return newSource[T](topic, o)
+}
+
+func newSource[T any](topic string, o *options) stream.Source[T] {
 	return stream.Source[T]{
-		Name: "NettySource " + topic, Faults: o.faults(topic, forSource), Redistribute: true, Topic: topic, Provisional: o.delivery == ExactlyOnce,
+		TopicUse: o.sourceUse(topic),
+		Name:     "NettySource " + topic, Faults: o.faults(topic, forSource), Redistribute: true, Topic: topic, Provisional: o.delivery == ExactlyOnce,
 		Open: func(ctx *stream.RuntimeContext) (stream.Reader[T], error) { return openSource[T](ctx, topic, o) },
 	}
 }
@@ -72,14 +83,15 @@ func openSource[T any](ctx *stream.RuntimeContext, topic string, o *options) (*N
 		Topic: topic, Name: name, Job: ctx.JobID(), JobName: ctx.JobName(), Subtask: ctx.SubtaskIndex(),
 		Parallelism: ctx.Parallelism(), Attempt: ctx.AttemptOrder(), Operator: ctx.OperatorID(), Delivery: s.delivery,
 		Start: o.start, OnMissing: cmp.Or(o.missing, conf.missing), OnSlow: o.onSlow,
-		Restored: len(ctx.RestoredPositions()) > 0, Pins: o.pins,
+		Restored: len(ctx.RestoredPositions()) > 0, Pins: o.pins, Reading: o.reading,
 	}
 	receiver, err := s.restore(template.protocol())
 	if err != nil {
 		return nil, err
 	}
 	registry := o.register(ctx)
-	s.handler = ReadOnly(registry)
+	_, ownCluster := registry.(clusterHandler)
+	s.handler, template.Remote = ReadOnly(registry), !ownCluster
 	run, stop := context.WithCancel(ctx.Context())
 	s.stop = stop
 	if err := s.handler.Start(run, conf.all); err != nil {

@@ -3,7 +3,6 @@ package netty
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/graph/codec"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	"github.com/flink-go/flink-go/internal/control/subscription"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/internal/transport/topicwire"
@@ -184,7 +184,7 @@ func (s *NettySource[T]) chooseDecoders(c *subscription.Conn) (err error) {
 		if st.Sealed && topicwire.MinNumber(st.Shares) >= st.Last {
 			continue
 		}
-		h.codecs[gate], err = s.decoderFor(cmp.Or(string(st.Schema), string(c.Schema)), st.Schema != nil)
+		h.codecs[gate], err = s.decoderFor([]byte(cmp.Or(string(st.Schema), string(c.Schema))), st.Schema != nil)
 		if err != nil {
 			return err
 		}
@@ -193,31 +193,27 @@ func (s *NettySource[T]) chooseDecoders(c *subscription.Conn) (err error) {
 }
 
 // decoderFor returns a reader for records in the publisher's schema.
-func (s *NettySource[T]) decoderFor(schema string, earlier bool) (codec.Reader[T], error) {
+func (s *NettySource[T]) decoderFor(schema []byte, earlier bool) (r codec.Reader[T], err error) {
+	published, err := contract.ParseType(schema)
+	if err != nil {
+		return nil, permanent("topic %q: %w", s.topic, err)
+	}
 	if s.batches != nil {
-		r, err := s.batches.ReaderFor([]byte(schema), earlier)
-		if err != nil {
+		if r, err = s.batches.ReaderFor(schema, earlier); err != nil {
 			return nil, permanent("topic %q: %w", s.topic, err)
 		}
-		return r, nil
+		return r, s.in.checkFields(published, earlier)
 	}
-	var was codec.Schema
-	if err := json.Unmarshal([]byte(schema), &was); err != nil {
-		return nil, fmt.Errorf("read the schema of topic %q: %w", s.topic, err)
-	}
-	now, err := codec.SchemaOf[T]()
+	record, err := codec.SchemaOf[T]()
 	if err != nil {
 		return nil, err
 	}
-	if isOfSQL(schema) {
-		renameColumns(&was, now)
-	}
-	if codec.SameLayout(&was, now) {
+	named := published.NamedFor(record)
+	if codec.SameLayout(named, record) {
 		return codec.For[T]()
 	}
-	c, err := codec.ReaderFor[T](&was)
-	if err != nil {
+	if r, err = codec.ReaderFor[T](named); err != nil {
 		return nil, permanent("records of topic %q cannot be read as %T: %w", s.topic, *new(T), err)
 	}
-	return c, nil
+	return r, s.in.checkFields(published, earlier)
 }

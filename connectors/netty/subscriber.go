@@ -8,6 +8,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
@@ -27,6 +28,9 @@ type subscriber struct {
 	// confirmation or a restart, even if the publisher has forgotten the subscriber. The other subtasks may have ended
 	// by then, so the publisher does not wait for them.
 	Leaving bool `json:"leaving,omitempty"`
+	// These are from its latest hello.
+	Reading *contract.Reading `json:"reading,omitempty"`
+	Remote  bool              `json:"remote,omitempty"`
 
 	pins           bool // see hello.Pins
 	held           held // latest complete checkpoint that all subtasks have reported
@@ -139,6 +143,7 @@ func (s *NettyServer) subscribe(h *NettyServerHandler) (topicwire.Welcome, error
 		s.subscriberMetrics(x)
 	}
 	x.JobName, x.Delivery, x.OnSlow, x.Parallelism = in.JobName, in.Delivery, in.OnSlow, in.Parallelism
+	x.Reading, x.Remote = in.Reading, in.Remote
 	delete(x.Done, in.Subtask)
 	x.connected[in.Subtask], x.pins = h, in.Pins
 	x.held, x.collecting = held{}, held{} // the job may have been restored from an older savepoint
@@ -285,6 +290,7 @@ func (s *NettyServer) leave(h *NettyServerHandler) {
 	if x := h.sub; x != nil && x.connected[h.hello.Subtask] == h {
 		delete(x.connected, h.hello.Subtask)
 		x.disconnectedAt = time.Now()
+		s.reviewContract()
 		x.held, x.collecting = held{}, held{} // the job may have ended and discarded its checkpoints
 		switch {
 		case len(x.connected) > 0 || x.over() || x.Leaving:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	"github.com/flink-go/flink-go/internal/control/subscription"
 	"github.com/flink-go/flink-go/internal/transport/frame"
 	"github.com/flink-go/flink-go/internal/transport/tablewire"
@@ -72,6 +73,8 @@ type hello struct {
 	Epochs      bool               `json:"epochs,omitempty"`   // the source reads a materialized table in whole epochs
 	Window      int64              `json:"window,omitempty"`   // the first credit; 0 means the most
 	Rests       bool               `json:"rests,omitempty"`    // the connection may rest
+	Reading     *contract.Reading  `json:"reading,omitempty"`  // nil if it is unknown
+	Remote      bool               `json:"remote,omitempty"`   // see contract.Subscriber
 	// Publisher and PublisherSubtask identify the intended server, because another one may have reused the port.
 	Publisher        core.JobID `json:"publisher"`
 	PublisherSubtask int        `json:"publisherSubtask"`

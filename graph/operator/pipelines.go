@@ -26,6 +26,8 @@ type Pipelines struct {
 	Slots int
 	// Reads are the sorted topics that this job reads from other jobs.
 	Reads []string
+	// MayRemoveFields says that the user lets this job take fields away from the subscribers of its topics.
+	MayRemoveFields bool
 	// Secret is a random value, shared by all tasks of the job, from which the credentials of each topic are derived.
 	// It is nil unless security.ssl.internal.enabled is set.
 	Secret []byte

@@ -7,4 +7,5 @@
 //	sqlcluster      reads the result of a SQL query, and runs commands such as SHOW JOBS and FLUSH
 //	stateview       prints the state in a checkpoint or savepoint
 //	tablereader     reads the rows of a keyed topic as of a checkpoint
+//	topiccheck      asks a registry what a job would do to the contracts of its topics
 package client

@@ -21,6 +21,7 @@
 //	sqljob          the script of a SQL job, and what the SQL gateway asks its child
 //	catalog         the stored tables, views and materialized tables, and the rules for changing them
 //	subscription    the protocol of a Job Pipeline subscriber
+//	contract        says whether a topic has the fields that its subscribers read
 //	epoch           keeps a graph of materialized tables consistent
 //	splits          assigns the splits of a source to its subtasks
 //	resume          lets an embedded job continue from its last checkpoint

@@ -154,6 +154,7 @@ func startControl(c *conf.Config, log *slog.Logger, service rpc.Service, d drive
 	disp := dispatcher.New(dispatcher.Config{
 		Registry:        o.registry,
 		Epoch:           o.leader.GetEpoch(),
+		TopicNamespace:  conf.NettyConnectorTopicStorage.Get(c),
 		EarlierEpochs:   o.earlierEpochs,
 		Ephemeral:       o.ephemeral,
 		TakeOverTimeout: o.takeOver,

@@ -45,6 +45,8 @@ type Config struct {
 	// leader session. If Registry is nil, the Dispatcher uses its own in-memory registry and sets Ephemeral.
 	Registry registry.Registry
 	Epoch    int64
+	// TopicNamespace is where Registry has the topics of job pipelines.
+	TopicNamespace string
 	// EarlierEpochs is added to Epoch in the IDs of attempts, for a job that has run with other registries before.
 	EarlierEpochs int64
 	// Ephemeral means that the registry is lost with this Dispatcher, so Close ends the jobs permanently. Otherwise
@@ -354,6 +356,9 @@ func (d *Dispatcher) store(r *jobManagerRunner) {
 	rpc.Await(d.endpoint, func(ctx context.Context) (*record, error) {
 		raw, err := encodeGraph(r.job)
 		if err != nil {
+			return nil, err
+		}
+		if err := d.checkTopics(ctx, r.job, r.job.Restore.Path != ""); err != nil {
 			return nil, err
 		}
 		if err := d.replicate(ctx, r.job.Program.Blob, dropping); err != nil {

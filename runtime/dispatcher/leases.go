@@ -21,6 +21,7 @@ const (
 type leaseState struct {
 	revision int64
 	expires  time.Time
+	orphaned bool // see isOrphanedContract
 }
 
 // expireLeases deletes the topics of other clusters whose leases are not renewed, until ctx ends. Each leader times a
@@ -46,10 +47,13 @@ func (d *Dispatcher) scanLeases(ctx context.Context, entries []*pb.RegistryEntry
 	seen, now, wait := make(map[string]leaseState, len(entries)), time.Now(), leaseIdleWait
 	for _, e := range entries {
 		s := before[e.GetKey().GetName()]
-		if s.revision != e.GetRevision() {
-			s = leaseState{revision: e.GetRevision()}
+		orphaned := isOrphanedContract(e, entries)
+		if s.revision != e.GetRevision() || s.orphaned != orphaned {
+			s = leaseState{revision: e.GetRevision(), orphaned: orphaned}
 			if lease := registry.TopicLease(e.GetValue()); lease > 0 {
 				s.expires = now.Add(lease)
+			} else if orphaned {
+				s.expires = now.Add(contractLifetime)
 			}
 		}
 		seen[e.GetKey().GetName()] = s
@@ -83,6 +87,7 @@ func (d *Dispatcher) deleteExpired(ctx context.Context, topic *pb.RegistryEntry,
 			return
 		}
 	}
-	owner, _ := registry.TopicOwner(topic.GetValue()) // for the log only
-	d.log.Warn("topic deleted: its publisher did not renew the lease", "topic", path.Base(name), logJob, owner)
+	if owner, err := registry.TopicOwner(topic.GetValue()); err == nil { // A contract has none.
+		d.log.Warn("topic deleted: its publisher did not renew the lease", "topic", path.Base(name), logJob, owner)
+	}
 }

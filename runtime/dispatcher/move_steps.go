@@ -126,6 +126,7 @@ func (d *Dispatcher) workOf(r *jobManagerRunner, mv *jobMove, step move.Step) st
 			at, err = master.TakeCheckpoint(ctx, request)
 		case move.Verifying:
 			err = d.verify(ctx, master, &mv.moveTarget, from.Location, halts)
+			err = errors.Join(err, d.checkTopicsOfMove(ctx, &mv.moveTarget)) // One flag consents to both.
 		case move.Filling:
 			err = d.fill(ctx, mv.refill)
 		case move.Joining:

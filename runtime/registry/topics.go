@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
@@ -46,8 +47,8 @@ func TopicLease(value []byte) time.Duration {
 // on behalf of the job until the job ends. A leftover task therefore cannot recreate topics that the Dispatcher has
 // deleted.
 //
-// A topic and its children belong to the job that its value names (TopicOwner). A command that changes any of them must
-// include a check of the topic's revision.
+// A topic, its children and its contract belong to the job that its value names (TopicOwner). A command that changes
+// any of them must include a check of the topic's revision.
 type Topics struct {
 	Registry
 	Namespace string // of topics, as in TopicKey
@@ -131,20 +132,22 @@ func (t *Topics) mayCommit(ctx context.Context, cmd *pb.RegistryCommand) error {
 		}
 		below, ok := strings.CutPrefix(key.GetName(), TopicKey(t.Namespace).GetName()+"/")
 		name, subtask, _ := strings.Cut(below, "/")
+		name, isContract := contract.TopicOf(name)
+		isTopic := subtask == "" && !isContract
 		topic := TopicKey(t.Namespace, name)
 		revision, checked := read[topic.GetName()]
 		switch {
-		case !ok || strings.Contains(subtask, "/"):
+		case !ok || strings.Contains(subtask, "/") || isContract && subtask != "":
 			return t.refuse("change", "%q, which is neither a topic in %q nor a subtask of one", key.GetName(), t.Namespace)
-		case !checked || revision == 0 && subtask != "":
+		case !checked || revision == 0 && !isTopic:
 			return t.refuse("change", "%q without a check of its topic", key.GetName())
 		case len(op.GetPut()) > maxTopicValue:
 			return core.E("change topic", core.TooLarge, key.GetName(), fmt.Errorf("%d bytes, at most %d are allowed", len(op.GetPut()), maxTopicValue))
-		case subtask == "" && op.GetDelete() != nil:
+		case isTopic && op.GetDelete() != nil:
 			return t.refuse("delete", "topic %q with what is below it", name)
 		}
 		_, puts := op.GetChange().(*pb.RegistryOperation_Put)
-		if puts && subtask == "" {
+		if puts && isTopic {
 			if t.Remote && TopicLease(op.GetPut()) == 0 {
 				return t.refuse("publish", "topic %q without a lease", name)
 			}

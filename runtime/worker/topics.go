@@ -17,6 +17,7 @@ import (
 func pipelines(cfg *HostConfig, set *settings) *operator.Pipelines {
 	p := operator.LocalPipelines()
 	p.Settings, p.Insecure, p.Reads, p.Slots = set.pipelines, set.insecure, cfg.Submitted.Reads(), cfg.Slots
+	p.MayRemoveFields = cfg.Submitted.Restore.AllowNonRestored
 	if address := cfg.Submitted.Program.Settings[conf.NettyConnectorRegistryAddress.Key]; address != "" {
 		p.Settings[conf.NettyConnectorRegistryAddress.Key] = address
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/netty"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph/operator"
 )
 
 // Configuration keys and their defaults.
@@ -103,6 +104,9 @@ func (h *handler) Start(ctx context.Context, c netty.Configuration) error {
 func (h *handler) Renew(ctx context.Context, topic string, job core.JobID) error {
 	return h.RegisterServerHandler.(netty.LeaseRenewer).Renew(ctx, topic, job)
 }
+
+// Store lets sinks keep the contracts of their topics in ZooKeeper.
+func (h *handler) Store() operator.Registry { return h.store }
 
 func (h *handler) String() string { return "ZooKeeper at " + h.quorum }
 

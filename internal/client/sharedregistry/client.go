@@ -41,6 +41,13 @@ func (c *Client) String() string {
 // Close drops idle connections.
 func (c *Client) Close() { c.rest.Close() }
 
+// CheckTopics is that of rest.Client. It does not wait for a registry that is unavailable.
+func (c *Client) CheckTopics(ctx context.Context, q rest.TopicQuestion) (rest.TopicFindings, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return c.rest.CheckTopics(ctx, q)
+}
+
 // For returns the registry as one job uses it.
 func (c *Client) For(job core.JobID) operator.Registry { return registry{c, job} }
 

@@ -149,8 +149,10 @@ func (r *Run) Fallbacks(ctx context.Context, job *graph.JobGraph, first graph.Re
 		}
 	}
 	// Only a pipeline source is known to remember, across processes, whether any checkpoint was final.
-	if first.Path != "" || pipelinesOnly {
+	if first.Path != "" {
 		fallbacks = append(fallbacks, first)
+	} else if pipelinesOnly {
+		fallbacks = append(fallbacks, graph.Restore{})
 	}
 	return fallbacks, nil
 }

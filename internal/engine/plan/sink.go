@@ -18,6 +18,7 @@ type Sink struct {
 	CleansUp, Settles, NeedsStages, NeedsAllTasks bool
 	Committer                                     *Committer // nil: each subtask commits for itself, if at all
 	Order                                         *KeyOrder  // nil: the order of records does not matter
+	TopicUse                                      *graph.TopicUse
 
 	Open operators.OpenWriter
 	// New is operators.Sink for the way in which the writers take records.
@@ -57,6 +58,7 @@ func (f *Stream) To(sink Sink) *Node {
 	for _, text := range sink.Faults {
 		n.Fault("sink %q: %s", n.Name, text)
 	}
+	n.TopicUse = sink.TopicUse
 	if sink.Claim != "" {
 		f.plan.claims = append(f.plan.claims, sink.Claim)
 	}

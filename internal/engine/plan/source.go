@@ -19,6 +19,7 @@ type Source struct {
 	Parallelism  int // the only one that the source supports, or 0 for any
 	Unrepeatable string
 	Topic        string
+	TopicUse     *graph.TopicUse
 	NoEventTime  bool
 	Faults       []string // in the connector's options
 }
@@ -34,7 +35,7 @@ func (p *Plan) From(src *Source) *Stream {
 	n.Coordinated, n.Provisional = src.Enumerate != nil, src.Provisional
 	n.Topic, n.Unrepeatable, n.Emission = src.Topic, src.Unrepeatable, operator.EmissionOne
 	n.unbounded, n.badRecords = !src.Bounded, src.BadRecords
-	n.timing = src.timing()
+	n.timing, n.TopicUse = src.timing(), src.TopicUse
 	switch {
 	case src.Enumerate == nil && src.Open == nil:
 		n.Fault("source %q has neither Open nor Enumerate", name)

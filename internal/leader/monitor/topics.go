@@ -10,6 +10,7 @@ import (
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/metrics"
 	"github.com/flink-go/flink-go/runtime/registry"
@@ -37,7 +38,9 @@ func (m *Monitor) PublishedIf(ctx context.Context, wanted func(name string) bool
 	for _, e := range entries { // a topic is before its subtasks
 		name, subtask, isSubtask := strings.Cut(strings.TrimPrefix(e.GetKey().GetName(), namespace), "/")
 		i, known := at[name]
+		_, isContract := contract.TopicOf(name)
 		switch {
+		case isContract:
 		case !isSubtask && wanted(name):
 			t := rest.Topic{Reads: []string{}}
 			if json.Unmarshal(e.GetValue(), &t) == nil {
@@ -60,6 +63,21 @@ func (m *Monitor) PublishedIf(ctx context.Context, wanted func(name string) bool
 		slices.SortFunc(t.Subtasks, func(a, b rest.TopicSubtask) int { return a.Subtask - b.Subtask })
 	}
 	return topics, nil
+}
+
+// Contracts returns those of the topics whose names begin with a prefix. One that cannot be decoded is left out.
+func (m *Monitor) Contracts(ctx context.Context, prefix string) (map[string]contract.Contract, error) {
+	below := registry.TopicKey(conf.NettyConnectorTopicStorage.Get(m.cfg.Conf), contract.EntryOf("")).GetName()
+	entries, _, err := m.cfg.Registry.Read(ctx,
+		&pb.ReadEntriesRequest{Kind: pb.RegistryKind_REGISTRY_KIND_TOPIC, Below: below + prefix, Stale: true})
+	all := map[string]contract.Contract{}
+	for _, e := range entries {
+		var c contract.Contract
+		if json.Unmarshal(e.GetValue(), &c) == nil {
+			all[strings.TrimPrefix(e.GetKey().GetName(), below)] = c
+		}
+	}
+	return all, err
 }
 
 // What the sink of a topic tells is in topicScope, what it tells of a subscriber in subscriberScope, by these variables (connectors/netty).

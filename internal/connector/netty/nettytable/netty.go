@@ -14,6 +14,7 @@ import (
 	"github.com/flink-go/flink-go/connectors/netty"
 	"github.com/flink-go/flink-go/formats/changelog"
 	records "github.com/flink-go/flink-go/graph/codec"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	"github.com/flink-go/flink-go/internal/sql/calendar"
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/connect/codec"
@@ -148,6 +149,13 @@ func (d *recordDecoder) ReaderFor(schema []byte, earlier bool) (records.Reader[v
 		return nil, err
 	}
 	return s.NewReader(d.fields, d.table.PrimaryKey, earlier, d.batch)
+}
+
+// Reading tells the publisher which columns the query uses.
+func (d *recordDecoder) Reading() *contract.Reading {
+	r := topicrecord.ReadingOf(d.fields, d.table.PrimaryKey)
+	r.Temporary, r.Materialized = d.table.AdHoc, d.table.Owner != "" || d.table.InEpochs
+	return r
 }
 
 func (d *recordDecoder) Rows(v *vector.Batch) bool {

@@ -12,11 +12,13 @@ import (
 
 	"github.com/flink-go/flink-go/formats/changelog"
 	"github.com/flink-go/flink-go/graph/codec"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	"github.com/flink-go/flink-go/internal/sql/calendar"
 	columns "github.com/flink-go/flink-go/internal/sql/connect/codec"
 	"github.com/flink-go/flink-go/internal/sql/decimal"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
+	"github.com/flink-go/flink-go/internal/sys/clip"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
@@ -238,10 +240,6 @@ func nestedReader(s *codec.Schema, t *types.Type) (reader, error) {
 	}, err
 }
 
-func alike(a, b string) bool {
-	return strings.EqualFold(strings.ReplaceAll(a, "_", ""), strings.ReplaceAll(b, "_", ""))
-}
-
 // rowReader reads the fields of a struct by name, if need be ignoring case and underscores.
 type rowReader struct {
 	names   []string
@@ -275,7 +273,7 @@ func newRowReader(s *codec.Schema, fields []columns.Field, tolerant bool) (_ *ro
 		f := &fields[place]
 		i := slices.Index(r.names, f.Name)
 		if i < 0 {
-			i = slices.IndexFunc(r.names, func(name string) bool { return alike(name, f.Name) })
+			i = slices.IndexFunc(r.names, func(name string) bool { return contract.Alike(name, f.Name) })
 		}
 		switch {
 		case f.Column == columns.Unused:
@@ -284,6 +282,10 @@ func newRowReader(s *codec.Schema, fields []columns.Field, tolerant bool) (_ *ro
 			r.readers[i], err = newReader(s.Fields[i].Type, &f.Type)
 		case !tolerant || f.Type.NotNull:
 			err = fmt.Errorf("the publisher has only %s", strings.Join(r.names, ", "))
+			nearest := clip.Nearest(f.Name, r.names)
+			if nearest != "" {
+				err = fmt.Errorf("%w (nearest: %s)", err, nearest)
+			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("column `%s`: %w", f.Name, err)
@@ -342,8 +344,8 @@ func (s *Schema) NewReader(fields []columns.Field, key []string, earlier bool, b
 	if r.row, err = newRowReader(s.Row(), fields, earlier); err != nil || !r.changelog {
 		return r, err
 	}
-	for i, column := range s.nullKeys() {
-		r.row.readFlag(s.width()+i, r.row.places[column])
+	for i, column := range s.NullKeys() {
+		r.row.readFlag(s.Width()+i, r.row.places[column])
 	}
 	rest := s.Fields[2:]
 	if s.Table == nil {

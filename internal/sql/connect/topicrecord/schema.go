@@ -5,63 +5,35 @@
 package topicrecord
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/flink-go/flink-go/graph/codec"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	"github.com/flink-go/flink-go/internal/sql/types"
 )
 
-// Schema describes the records of a topic. Publishers store it, so it is a stored format.
-type Schema struct {
-	codec.Schema
-	// Table is nil if the publisher is a Go sink.
-	Table *Table `json:"table,omitempty"`
-}
-
-// Table is what a SQL publisher says beyond the form of its records.
-type Table struct {
-	Types     []string `json:"types"` // of the columns, as in DDL
-	Key       []string `json:"key,omitempty"`
-	EventTime string   `json:"eventTime,omitempty"` // the column that the watermarks follow
-	// Materialized says that the topic is a materialized table, which a query reads as of a checkpoint.
-	Materialized bool `json:"materialized,omitempty"`
-	// NullKeys are the columns of the key that can be NULL, by number. Subscribers in Go expect no pointers in a key. So
-	// such a column then has its zero value, and a flag after the last column is set.
-	NullKeys []int `json:"nullKeys,omitempty"`
-}
+// Schema describes the records of a topic.
+type Schema struct{ contract.Type }
 
 // Parse reads and checks the JSON of a Schema.
 func Parse(text []byte) (*Schema, error) {
-	s := new(Schema)
-	err := json.Unmarshal(text, s)
-	if err == nil {
-		_, err = codec.Skipper(&s.Schema)
-	}
-	if err == nil && s.Table != nil && len(s.Table.Types) != len(s.Row().Fields) {
-		err = errors.New("it has no type for each column")
-	}
-	if err == nil && slices.ContainsFunc(s.nullKeys(), func(c int) bool { return c < 0 || c >= s.width() }) {
-		err = errors.New("it has a flag for a column that it lacks")
-	}
+	t, err := contract.ParseType(text)
 	if err != nil {
-		return nil, fmt.Errorf("read the schema of the topic: %w", err)
+		return nil, err
 	}
-	return s, nil
+	return &Schema{*t}, nil
 }
 
 // Describe returns the schema of a table's records. With a key they are those of a changelog.Change.
 func Describe(columns []types.Field, key []string, eventTime string) *Schema {
-	s := &Schema{Table: &Table{Key: key, EventTime: eventTime}}
+	s := &Schema{contract.Type{Table: &contract.Table{Key: key, EventTime: eventTime}}}
 	columns = slices.Clone(columns)
 	for i, c := range columns {
 		if !c.Type.NotNull && slices.Contains(key, c.Name) {
 			columns[i].Type.NotNull, s.Table.NullKeys = true, append(s.Table.NullKeys, i)
 			flag := types.Field{Name: c.Name + "_is_null", Type: types.Of(types.Boolean).WithNotNull(true)}
-			for slices.ContainsFunc(columns, func(c types.Field) bool { return alike(c.Name, flag.Name) }) {
+			for slices.ContainsFunc(columns, func(c types.Field) bool { return contract.Alike(c.Name, flag.Name) }) {
 				flag.Name += "0"
 			}
 			columns = append(columns, flag)
@@ -80,16 +52,6 @@ func Describe(columns []types.Field, key []string, eventTime string) *Schema {
 	}
 	return s
 }
-
-func (s *Schema) nullKeys() []int {
-	if s.Table == nil {
-		return nil
-	}
-	return s.Table.NullKeys
-}
-
-// width is the number of the fields of a row that are columns.
-func (s *Schema) width() int { return len(s.Row().Fields) - len(s.nullKeys()) }
 
 var scalars = map[types.Kind]codec.Schema{
 	types.Boolean: {Kind: "bool", Size: 1}, types.TinyInt: {Kind: "int8", Size: 1}, types.SmallInt: {Kind: "int16",
@@ -124,32 +86,10 @@ func schemaOf(t types.Type) *codec.Schema {
 	return &codec.Schema{Kind: "string"}
 }
 
-// IsChangelog reports whether the records are those of a changelog.Change.
-func (s *Schema) IsChangelog() bool {
-	if s.Table != nil {
-		return len(s.Table.Key) > 0 && len(s.Fields) == 3
-	}
-	return len(s.Fields) == 6 && s.Fields[0].Name == "Op" && s.Fields[0].Type.Kind == "uint8" &&
-		s.Fields[1].Name == "Row" &&
-		s.Fields[2].Name == "Before"
-}
-
-// Row returns the struct whose fields are the columns. A record that is no struct is the column f0.
-func (s *Schema) Row() *codec.Schema {
-	row := &s.Schema
-	if s.IsChangelog() {
-		row = s.Fields[1].Type
-	}
-	if row.Kind != "struct" {
-		return &codec.Schema{Kind: "struct", Fields: []codec.Field{{Name: "f0", Type: row}}}
-	}
-	return row
-}
-
 // Columns returns the columns with their types as in DDL. It leaves out the fields of Go records that have none.
 func (s *Schema) Columns() (names, ddl []string) {
-	for i, f := range s.Row().Fields[:s.width()] {
-		if slices.Contains(s.nullKeys(), i) {
+	for i, f := range s.Row().Fields[:s.Width()] {
+		if slices.Contains(s.NullKeys(), i) {
 			names, ddl = append(names, f.Name), append(ddl, strings.TrimSuffix(s.Table.Types[i], " NOT NULL"))
 		} else if s.Table != nil {
 			names, ddl = append(names, f.Name), append(ddl, s.Table.Types[i])
@@ -192,19 +132,4 @@ func typeOf(s *codec.Schema) (t types.Type, ok bool) {
 		t, ok = goScalars[s.Kind]
 	}
 	return t.WithNotNull(true), ok
-}
-
-// CheckKey returns an error if a table with this primary key cannot apply the records.
-func (s *Schema) CheckKey(key []string) error {
-	switch {
-	case !s.IsChangelog():
-	case s.Table == nil && len(key) == 0:
-		return errors.New("the topic is a changelog: declare the table's columns and its PRIMARY KEY")
-	case s.Table != nil && (len(key) != len(s.Table.Key) || slices.ContainsFunc(s.Table.Key, func(column string) bool {
-		return !slices.ContainsFunc(key, func(name string) bool { return alike(name, column) })
-	})):
-		return fmt.Errorf("the topic is an updating table: declare the PRIMARY KEY %v, or no columns at all",
-			s.Table.Key)
-	}
-	return nil
 }
