@@ -26,6 +26,8 @@ type services struct {
 	parallelism int // the subscriber's parallelism
 	out         world
 	crashed     atomic.Bool
+
+	subscriberCheckpoints []stream.CheckpointOption
 }
 
 // How often the publisher takes checkpoints.
@@ -65,7 +67,8 @@ func (s *services) run(records uint64, checkpoints []stream.CheckpointOption, du
 	})
 	var read atomic.Int64
 	_, err := job.Execute(subscribing, "subscriber", func(env *stream.Env) {
-		env.Parallelism(s.parallelism).Checkpointing(stream.Every(20*time.Millisecond), stream.CheckpointDir(s.dir+"/subscriber"))
+		own := append(slices.Clone(s.subscriberCheckpoints), stream.CheckpointDir(s.dir+"/subscriber"))
+		env.Parallelism(s.parallelism).Checkpointing(own...)
 		source := netty.Source[uint64]("numbers", s.register, netty.As("subscriber"), netty.Deliver(netty.ExactlyOnce))
 		checked := stream.Map(stream.From(env, source).UID("in"), func(n uint64) uint64 {
 			if read.Add(1)%20 == 0 && due != nil && due() {
@@ -139,6 +142,21 @@ func TestSubscriberResumesFromAnEarlierCheckpoint(t *testing.T) {
 			s.crashAhead(checkpointsNever, 0)
 			s.finish()
 		},
+		"the publisher has lost its state, and no checkpoint follows the first commit": func(t *testing.T, s *services) {
+			s.subscriberCheckpoints = []stream.CheckpointOption{stream.Every(time.Second), stream.MinPause(time.Second)}
+			err := s.run(1<<30, checkpointsOften, func() bool { return s.out.size() > 0 }, true)
+			if err == nil || !strings.Contains(err.Error(), "it breaks here") {
+				t.Fatalf("the subscriber ended with %v", err)
+			}
+			if err := os.RemoveAll(s.dir + "/publisher"); err != nil {
+				t.Fatal(err)
+			}
+			committed := s.out.size()
+			err = s.run(1<<30, checkpointsOften, func() bool { return s.out.size() > committed }, false)
+			if err == nil || !strings.Contains(err.Error(), "without its state") || s.out.size() != committed {
+				t.Errorf("%d records have become %d, and the subscriber ended with %v", committed, s.out.size(), err)
+			}
+		},
 		"the publisher has lost its state": func(t *testing.T, s *services) {
 			s.crashAhead(checkpointsOnce, 1)
 			if err := os.RemoveAll(s.dir + "/publisher"); err != nil {
@@ -157,7 +175,9 @@ func TestSubscriberResumesFromAnEarlierCheckpoint(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("FLINKGO_EXECUTION_STATE_RECOVERY_RESUME", "true")
 			register := netty.Register(netty.MemoryRegisterServerHandler())
-			test(t, &services{t: t, dir: t.TempDir(), register: register, parallelism: 1})
+			test(t, &services{
+				t: t, dir: t.TempDir(), register: register, parallelism: 1, subscriberCheckpoints: checkpointsOften,
+			})
 		})
 	}
 }

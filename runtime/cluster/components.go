@@ -148,6 +148,7 @@ func startControl(c *conf.Config, log *slog.Logger, service rpc.Service, d drive
 		cfg.Checkpointing = withApplicationDefaults(c, checkpointDefaults(forJob, o.checkpointDir))
 		cfg.Nearby = cfg.Checkpointing.Directory == o.checkpointDir && job.Config.Checkpointing.Directory == "" ||
 			o.locations.Checkpoint(job) != nil
+		cfg.Resumes = o.earlierEpochs > 0
 		cfg.AcceptsLoss = o.locations.AcceptsLoss(job)
 		return cfg, o.useDefaultDir(&cfg.Checkpointing, &job.Config.Checkpointing)
 	}

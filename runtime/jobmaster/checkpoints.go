@@ -40,6 +40,7 @@ type checkpoints struct {
 	folder           string // URL of the job's checkpoint folder; "" if none is configured
 	vertices         map[core.VertexID]int
 	refilled         string      // URL of the snapshot whose files the checkpoint of a refill refers to
+	marksFinal       bool        // see markFinal
 	first            int64       // lowest checkpoint ID that belongs to this job
 	self             owner       // identity for the owner file; zero until start tries to claim the folder
 	owned            atomic.Bool // the owner file in the folder names this job
@@ -70,6 +71,7 @@ func newCheckpoints(m *JobMaster) (*checkpoints, error) {
 	}
 	c.m, c.checkpointLegacy, c.refilled = m, m.stock, m.seat.Replaced.Location
 	job := m.cfg.Job
+	c.marksFinal = m.cfg.Resumes && slices.ContainsFunc(job.Vertices, hasProvisionalSource)
 	for i := range job.Vertices {
 		c.vertices[job.Vertices[i].ID] = i
 	}
@@ -300,6 +302,9 @@ func (c *checkpoints) notifyTasks(tasks []checkpoint.Task, event func(*pb.Checkp
 		}
 		event(in)
 		m.post(tm, func(ctx context.Context) error {
+			if err := c.markFinal(ctx, in.GetCompleted()); err != nil {
+				return err
+			}
 			_, err := tm.gateway.CheckpointTasks(ctx, in)
 			return err
 		}, func(err error) {

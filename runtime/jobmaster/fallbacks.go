@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/flink-go/flink-go/graph"
+	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
 
@@ -50,4 +52,24 @@ func (c *checkpoints) registerFallbacks(all []fallback) {
 		c.fallbacks = append(c.fallbacks, f.meta.URL)
 		c.core.Fallback(completedOf(f.meta, f.claim), checkpoint.SharedFiles(f.meta.CheckpointMetadata))
 	}
+}
+
+// markFinal records in the storage that a checkpoint is final, before the tasks commit it. After a crash, the job would
+// otherwise take an earlier one for a fallback, and commit the same input again. It runs on any goroutine.
+func (c *checkpoints) markFinal(ctx context.Context, notice *pb.CheckpointCompleted) error {
+	if !c.marksFinal || notice == nil || notice.GetProvisional() || notice.GetStop() {
+		return nil
+	}
+	folder, err := c.storage.Open(ctx, checkpoint.Below(c.folder, checkpointName(notice.GetCheckpoint())))
+	if err == nil {
+		err = checkpoint.MarkFinal(ctx, folder)
+	}
+	if err != nil && ctx.Err() == nil {
+		c.m.log.Warn("output is committed only with the next checkpoint", keyCheckpoint, notice.GetCheckpoint(), keyCause, err)
+	}
+	return err
+}
+
+func hasProvisionalSource(v graph.JobVertex) bool {
+	return slices.ContainsFunc(v.Operators, func(op graph.Operator) bool { return op.Provisional })
 }

@@ -78,6 +78,8 @@ type Config struct {
 	RescaleTimeout time.Duration
 	// NoPreload says that execution.rescale.preload is off.
 	NoPreload bool
+	// Resumes says that the next process continues the job from its checkpoint folder alone.
+	Resumes bool
 	// CheckpointHistory is how many checkpoints are remembered for people: web.checkpoints.history, 10.
 	CheckpointHistory int
 	// StateBackend is the cluster's choice, and Release the version of flink-go, both for people.

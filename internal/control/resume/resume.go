@@ -128,7 +128,7 @@ func (s Snapshot) restore(allowNonRestored bool) graph.Restore {
 }
 
 // Fallbacks returns where a job may go back to if an upstream job has rolled back what From has read: the earlier
-// checkpoints, and the savepoint before them. first is what the job is configured to start from the first time.
+// snapshots, down to the latest final one. first is what the job is configured to start from the first time.
 func (r *Run) Fallbacks(ctx context.Context, job *graph.JobGraph, first graph.Restore) ([]graph.Restore, error) {
 	provisional, pipelinesOnly := provisionalSources(job)
 	if !provisional || r.From.URL == "" || r.From.Savepoint { // savepoints are final
@@ -140,12 +140,14 @@ func (r *Run) Fallbacks(ctx context.Context, job *graph.JobGraph, first graph.Re
 	}
 	var fallbacks []graph.Restore
 	for _, s := range all {
-		if !s.complete || s.ID >= r.From.ID {
+		if !s.complete || s.ID > r.From.ID {
 			continue
 		}
-		fallbacks = append(fallbacks, s.restore(job.Restore.AllowNonRestored))
-		if s.Savepoint {
-			return fallbacks, nil
+		if s.ID < r.From.ID {
+			fallbacks = append(fallbacks, s.restore(job.Restore.AllowNonRestored))
+		}
+		if final, err := r.isFinal(ctx, s); err != nil || final {
+			return fallbacks, err
 		}
 	}
 	// Only a pipeline source is known to remember, across processes, whether any checkpoint was final.
@@ -155,6 +157,15 @@ func (r *Run) Fallbacks(ctx context.Context, job *graph.JobGraph, first graph.Re
 		fallbacks = append(fallbacks, graph.Restore{})
 	}
 	return fallbacks, nil
+}
+
+// isFinal reports whether the output of a snapshot may have been committed.
+func (r *Run) isFinal(ctx context.Context, s Snapshot) (bool, error) {
+	folder, err := r.storage.Open(ctx, s.URL)
+	if err != nil || s.Savepoint {
+		return s.Savepoint, err
+	}
+	return hasFile(ctx, folder, checkpoint.FinalName)
 }
 
 func provisionalSources(job *graph.JobGraph) (some, pipelinesOnly bool) {

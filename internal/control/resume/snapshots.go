@@ -51,7 +51,7 @@ func list(ctx context.Context, r *storage.Registry, dir string) ([]Snapshot, err
 		if !e.Dir || s.ID <= 0 && !s.Savepoint {
 			continue
 		}
-		if s.complete, err = hasMetadata(ctx, folder, e.Name); err != nil {
+		if s.complete, err = hasFile(ctx, folder, e.Name+"/"+checkpoint.MetadataName); err != nil {
 			return nil, err
 		}
 		if s.complete && s.Savepoint {
@@ -67,8 +67,8 @@ func list(ctx context.Context, r *storage.Registry, dir string) ([]Snapshot, err
 	return all, nil
 }
 
-func hasMetadata(ctx context.Context, folder *storage.Folder, name string) (bool, error) {
-	in, err := folder.Open(ctx, name+"/"+checkpoint.MetadataName)
+func hasFile(ctx context.Context, folder *storage.Folder, name string) (bool, error) {
+	in, err := folder.Open(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
