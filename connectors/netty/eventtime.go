@@ -1,6 +1,7 @@
 package netty
 
 import (
+	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/transport/frame"
 	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
@@ -36,4 +37,31 @@ func (t *eventTime) tell(w *topicwire.StreamWelcome, delivery Delivery) {
 	if t.WatermarkAt > 0 && t.WatermarkAt <= start {
 		w.Watermark = new(t.Watermark)
 	}
+}
+
+// idleAt reports whether all of some streams are idle, and returns the watermark that they have all reached.
+func idleAt(streams []eventTime) (watermark int64, idle bool) {
+	watermark = operator.MaxWatermark
+	for _, t := range streams {
+		if t.IdleAt == 0 {
+			return 0, false
+		}
+		if t.WatermarkAt == 0 {
+			t.Watermark = operator.NoTimestamp
+		}
+		watermark = min(watermark, t.Watermark)
+	}
+	return watermark, len(streams) > 0
+}
+
+// stayIdle begins a stream as idle if those that it succeeds were. The sink's input would say so only after a timeout.
+func (s *NettySink[T]) stayIdle(sealed []eventTime) {
+	watermark, idle := idleAt(sealed)
+	if !idle {
+		return
+	}
+	s.mark, s.marked = watermark, watermark != operator.NoTimestamp
+	s.seal()
+	s.control(frame.Idle, 0, s.ctx.Now().UnixMilli())
+	s.server.push()
 }

@@ -56,6 +56,8 @@ func TestSimulatedPipelines(t *testing.T) {
 		seed := *first + uint64(i)
 		if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			simtest.Run(t, seed, func(t *testing.T) { simulate(t, seed) })
+			simtest.Run(t, seed, func(t *testing.T) { simulateLateJoin(t, seed) })
+			simtest.Run(t, seed, func(t *testing.T) { simulateStop(t, seed) })
 		}) {
 			failed = append(failed, seed)
 		}
@@ -156,6 +158,7 @@ func (w *simWorld) end() {
 				want[i] = uint64(i)
 			}
 		}
+		want = slices.DeleteFunc(want, func(v uint64) bool { return v&(1<<20-1) < j.joinedAt })
 		got := make([]uint64, len(j.world.records))
 		for i, v := range j.world.records {
 			got[i] = v & (1<<(20+8*j.depth) - 1) // strip the attempt number that this job added
@@ -187,35 +190,6 @@ func TestSimulatedPipeline_RescaleOfAQuietPublisher(t *testing.T) {
 		publisher.suspendCheckpoints(false)
 		w.end()
 	})
-}
-
-// While a publisher is stopped, the jobs downstream restart and rescale, and their checkpoints still become final.
-func TestSimulatedPipeline_StoppedPublisher(t *testing.T) {
-	for seed := range uint64(2 * len(shapes)) {
-		simtest.Run(t, seed, func(t *testing.T) {
-			w := newSimWorld(t, seed)
-			w.start(shapes[seed/2], netty.ExactlyOnce)
-			for w.jobs[0].world.size() == 0 {
-				time.Sleep(10 * time.Millisecond)
-			}
-			w.jobs[0].stop(30 * time.Second)
-			time.Sleep(5 * time.Second)
-			for _, j := range w.jobs {
-				if len(j.reads) == 0 {
-					continue
-				}
-				j.rescale(1 + w.draw(3))
-				j.crash(errCrash)
-				time.Sleep(time.Second)
-				before := j.latestFinal()
-				time.Sleep(5 * time.Second)
-				if j.latestFinal() == before && j.world.size() < simRecords {
-					t.Errorf("seed %d: job %d has the checkpoints %v", seed, j.index, j.ids())
-				}
-			}
-			w.end()
-		})
-	}
 }
 
 // A rescale is reverted before the publisher's next checkpoint. Subscribers must roll back the records read in between.
@@ -333,6 +307,7 @@ type simWorld struct {
 	log        *slog.Logger   // logger of all jobs; nil discards
 	tight      bool           // the buffers of sinks hold a few records
 	lazy       bool           // after the first few, checkpoints are taken on request only
+	joins      chan struct{}  // if set, the last job starts when it is closed, and no publisher waits for it
 	over       chan struct{}  // closed when all jobs have ended
 	background sync.WaitGroup // goroutines that complete checkpoints asynchronously
 
@@ -365,7 +340,12 @@ func (w *simWorld) start(shape [][]int, d netty.Delivery) {
 	}
 	var running sync.WaitGroup
 	for _, j := range w.jobs {
-		running.Go(j.run)
+		running.Go(func() {
+			if w.joins != nil && j.index == len(shape)-1 {
+				<-w.joins
+			}
+			j.run()
+		})
 	}
 	go func() { running.Wait(); close(w.over) }()
 }
@@ -533,6 +513,7 @@ type simJob struct {
 	attempt      int
 	sources      int // number of source nodes, which precede the sinks
 	publishes    bool
+	joinedAt     uint64 // the number of the first record that was published after it had subscribed
 
 	mu            sync.Mutex
 	complete      []*simCheckpoint // the latest final checkpoint and all later ones
@@ -650,7 +631,10 @@ func (w *simWorld) newJob(index int, reads []int, shape [][]int, d netty.Deliver
 		j.width, readers = 3, 1
 	}
 	stream.To(all[0], j.world.sink())
-	if readers > 0 {
+	if w.joins != nil && slices.Contains(shape[len(shape)-1], index) {
+		readers--
+	}
+	if j.publishes {
 		stream.To(all[0], netty.Sink[uint64]("topic-"+strconv.Itoa(index), meet, netty.WaitFor(readers)))
 	}
 	return j
@@ -726,6 +710,9 @@ func (j *simJob) run() {
 			j.mu.Unlock()
 			j.say("job %d has ended", j.index)
 			return
+		}
+		if j.downFor > 0 { // The topics of a job go when it ends.
+			forgetTopic(j.t, j.topics(), fmt.Sprint("topic-", j.index))
 		}
 		time.Sleep(j.downFor + time.Duration(j.draw(50))*time.Millisecond)
 		j.downFor = 0
@@ -822,6 +809,10 @@ type simTask struct {
 	begins    int64 // ID of this attempt's first checkpoint
 	taken     int   // number of checkpoints taken
 
+	// The event time of a job with one input.
+	watermark atomic.Int64
+	idle      atomic.Bool
+
 	mu   sync.Mutex
 	todo []func()
 }
@@ -869,6 +860,7 @@ func (k *simTask) Accumulate(_ string, a operator.Accumulator) (operator.Accumul
 // The task also connects the sources to the sinks. It stamps each record with the attempt, in 8 bits per job depth.
 
 func (k *simTask) Record(v *uint64, ts int64) {
+	k.idle.Store(false)
 	made := *v | k.attempt<<(20+8*k.job.depth)
 	to := k.job.draw(k.width)
 	for i, s := range k.all[k.job.sources:] {
@@ -878,9 +870,7 @@ func (k *simTask) Record(v *uint64, ts int64) {
 		}
 	}
 }
-func (k *simTask) Watermark(int64) {}
-func (k *simTask) Idle()           {}
-func (k *simTask) End()            {}
+func (k *simTask) End() {}
 
 // run returns true when everything is done, false when the attempt was killed.
 func (k *simTask) run(from *simCheckpoint, unsettled int64, attempt int) bool {

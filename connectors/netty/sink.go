@@ -202,6 +202,7 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 	ctx.Throttle(s.server.throttled.Load)
 	ctx.PauseSources(s.server.stalled.Load)
 	s.begin()
+	s.stayIdle(before.sealed)
 	// an empty snapshot suffices for subscribers that read from the start
 	if _, restored := ctx.RestoredCheckpoint(); s.requestSnapshot != nil && !restored {
 		s.markSnapshot(topicwire.SnapshotBegins)

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -13,23 +11,12 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
-	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/control/contract"
 	"github.com/flink-go/flink-go/internal/sys/retry"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // This file has a sink's side of the topic's contract.
-
-// contractStore is a RegisterServerHandler that keeps contracts, as those of HandlerOf do.
-type contractStore interface{ Store() operator.Registry }
-
-// Store implements contractStore.
-func (h handler) Store() operator.Registry { return h.registry }
-
-// Store implements contractStore.
-func (h clusterHandler) Store() operator.Registry {
-	return h.RegisterServerHandler.(contractStore).Store()
-}
 
 func describeSubscribers(subscribers []*subscriber) (all []contract.Subscriber) {
 	for _, x := range subscribers {
@@ -50,17 +37,11 @@ func (o *options) checkContract(
 	ctx *stream.RuntimeContext, h RegisterServerHandler, topic string, schema []byte, before *restored,
 ) error {
 	c := contract.Contract{Type: before.schema, Subscribers: describeSubscribers(before.subscribers)}
-	store, stores := h.(contractStore)
-	if stores {
-		defer warnIfSlow(ctx.Log(), h, topic).Stop()
-		entry, err := store.Store().Read(ctx.Context(), contract.EntryOf(topic))
-		if err == nil && entry.Revision != 0 {
-			c = contract.Contract{}
-			err = json.Unmarshal(entry.Value, &c)
-		}
-		if err != nil {
-			return fmt.Errorf("read the contract of topic %q: %w", topic, classify(err))
-		}
+	defer warnIfSlow(ctx.Log(), h, topic).Stop()
+	if stored, entry, err := readContract(ctx.Context(), h, topic); err != nil {
+		return classify(err)
+	} else if entry.Revision != 0 {
+		c = stored
 	}
 	_, ownCluster := h.(clusterHandler)
 	inGraph := o.handler == nil && slices.Contains(ctx.SinkClaims(), o.claimPrefix()+topic)
@@ -89,51 +70,83 @@ func (o *options) checkContract(
 	return nil
 }
 
-// keepContract keeps the topic's contract in the registry up to date with the server's subscribers, until stop is
-// called. The first subtask does so for all, since each subscriber connects to it.
-func (s *NettyServer) keepContract(task context.Context, h RegisterServerHandler) (stop func()) {
-	store, stores := h.(contractStore)
-	if !stores || s.cfg.subtask != 0 {
-		return func() {}
-	}
-	registry := handler{store.Store()}
+// keepContract keeps the topic's contract in the registry up to date with the server's subscribers. The first subtask
+// does so for all, since each subscriber connects to it. end makes the last change, unless the task is canceled.
+func (s *NettyServer) keepContract(task context.Context, h RegisterServerHandler) (end func()) {
 	ctx, cancel := context.WithCancel(task)
 	var writer sync.WaitGroup
-	writer.Go(func() {
-		backoff := retry.NewBackoff(heartbeatInterval, time.Minute)
-		for ctx.Err() == nil {
-			err := registry.putContract(ctx, s.cfg.topic, s.contract())
-			var again <-chan time.Time
-			if err == nil {
-				backoff.Reset()
-			} else if ctx.Err() == nil {
-				s.cfg.log.Info("the registry does not know yet which fields the subscribers read", "topic", s.cfg.topic,
-					"cause", err)
-				again = time.After(backoff.Next())
-			}
-			select {
-			case <-s.contractChanged:
-			case <-again:
-			case <-ctx.Done():
-			}
-		}
-	})
+	if s.cfg.subtask == 0 {
+		writer.Go(func() { s.writeContract(ctx, h) })
+	}
 	return func() {
 		cancel()
 		writer.Wait()
-		last, cancel := context.WithTimeout(task, heartbeatInterval)
+		stops := s.stops()
+		if task.Err() != nil || s.cfg.subtask != 0 && stops == nil {
+			return
+		}
+		last, cancel := context.WithTimeout(task, warnAfter)
 		defer cancel()
-		if task.Err() == nil { // An outage of the registry does not fail a job that ends.
-			_ = registry.putContract(last, s.cfg.topic, s.contract())
+		err := changeContract(last, h, s.cfg.topic, s.cfg.job, func(c *contract.Contract) {
+			if s.cfg.subtask == 0 || c.Subscribers == nil {
+				s.describeIn(c)
+			}
+			c.Stops = append(c.Stops, stops...)
+		})
+		if err != nil { // An outage of the registry does not fail a job that ends.
+			s.cfg.log.Info("the topic's contract lacks its last change", "topic", s.cfg.topic, "cause", err)
 		}
 	}
 }
 
-func (s *NettyServer) contract() contract.Contract {
+func (s *NettyServer) writeContract(ctx context.Context, h RegisterServerHandler) {
+	backoff := retry.NewBackoff(heartbeatInterval, time.Minute)
+	for written := false; ctx.Err() == nil; {
+		err := changeContract(ctx, h, s.cfg.topic, s.cfg.job, func(c *contract.Contract) {
+			s.describeIn(c)
+			if !written {
+				c.Stops = nil // They are those of an earlier run.
+			}
+		})
+		var again <-chan time.Time
+		if err == nil {
+			written = true
+			backoff.Reset()
+		} else if ctx.Err() == nil {
+			s.cfg.log.Info("the topic's contract is not up to date yet", "topic", s.cfg.topic, "cause", err)
+			again = time.After(backoff.Next())
+		}
+		select {
+		case <-s.contractChanged:
+		case <-again:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (s *NettyServer) describeIn(c *contract.Contract) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	subscribers := describeSubscribers(slices.Collect(maps.Values(s.subscribers)))
-	return contract.Contract{Publisher: s.cfg.job, Type: s.cfg.schema, Subscribers: subscribers}
+	c.Publisher, c.Type = s.cfg.job, s.cfg.schema
+	c.Subscribers = describeSubscribers(slices.Collect(maps.Values(s.subscribers)))
+}
+
+// stopGenerations is how many generations a topicwire.Stop has at most. It keeps the registry entry small.
+const stopGenerations = 8
+
+// stops returns the final lines of the streams, if a subscriber needs them to commit.
+func (s *NettyServer) stops() (all []topicwire.Stop) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	needsThem := func(x *subscriber) bool { return x.Delivery == ExactlyOnce && !x.over() && !x.Leaving }
+	if !slices.ContainsFunc(slices.Collect(maps.Values(s.subscribers)), needsThem) {
+		return nil
+	}
+	for _, j := range s.journals {
+		latest := j.generations[max(len(j.generations)-stopGenerations, 0):]
+		all = append(all, topicwire.Stop{ID: j.id, Generations: slices.Clone(latest), Final: j.final})
+	}
+	return all
 }
 
 // reviewContract has the contract written again if it differs from that in the registry.
@@ -141,34 +154,5 @@ func (s *NettyServer) reviewContract() {
 	select {
 	case s.contractChanged <- struct{}{}:
 	default:
-	}
-}
-
-// putContract stores the contract of a topic that its publisher owns, or deletes it if it has no subscribers.
-func (h handler) putContract(ctx context.Context, topic string, c contract.Contract) (err error) {
-	change := operator.RegistryChange{Name: contract.EntryOf(topic), Action: operator.RegistryDelete}
-	if len(c.Subscribers) > 0 {
-		change.Action = operator.RegistryPut
-		if change.Value, err = c.Encode(); err != nil {
-			return err
-		}
-	}
-	for {
-		stored, err := h.registry.Read(ctx, change.Name)
-		if err != nil || bytes.Equal(stored.Value, change.Value) {
-			return err
-		}
-		t, node, err := h.topic(ctx, topic)
-		if err != nil {
-			return err
-		}
-		if t == nil || t.Job != c.Publisher {
-			return fmt.Errorf("topic %q is not registered for this job", topic)
-		}
-		change.Revision = stored.Revision
-		_, err = h.registry.Commit(ctx, operator.RegistryChange{Name: topic, Revision: node.Revision}, change)
-		if core.KindOf(err) != core.Conflict {
-			return err
-		}
 	}
 }

@@ -154,9 +154,10 @@ const maxEnded = 200
 type restored struct {
 	journals    []*journal // this subtask's own journal comes first
 	subscribers []*subscriber
-	waits       bool   // the sink still waits for its first subscribers
-	schema      []byte // of the records in the checkpoint; nil if it is unknown
-	generation  int64  // highest generation in the checkpoint
+	waits       bool        // the sink still waits for its first subscribers
+	schema      []byte      // of the records in the checkpoint; nil if it is unknown
+	generation  int64       // highest generation in the checkpoint
+	sealed      []eventTime // of the streams that end with this restore
 }
 
 // restore loads this subtask's state, keeping at most memory bytes of records in memory. A change of parallelism or
@@ -191,6 +192,9 @@ func (s *NettySink[T]) restore(schema *codec.Schema, memory int64) (r restored, 
 			return r, fmt.Errorf("state of subtask %d: %w", a.Subtask, err)
 		}
 		r.waits, r.schema = r.waits || state.Waits, state.Schema
+		if seals {
+			r.sealed = append(r.sealed, state.Streams[0].journal().eventTime)
+		}
 		for _, st := range state.Streams {
 			for _, g := range st.Generations {
 				r.generation = max(r.generation, g.ID)

@@ -38,6 +38,7 @@ func (s *NettySource[T]) watch(ctx context.Context) {
 		ok = ok && p.Parallelism > 0 // parallelism 0 means that the name is only reserved
 		s.in.updateTopic(&p, ok)
 		if !ok {
+			s.in.learnOfStop(ctx, s.handler)
 			return // the topic may reappear, so the clients keep retrying
 		}
 		ended := map[topicwire.StreamID]subscription.End{}
@@ -93,6 +94,21 @@ func (s *NettySource[T]) watch(ctx context.Context) {
 	if err != nil && ctx.Err() == nil {
 		s.in.fail(fmt.Errorf("watch topic %q: %w", s.topic, classify(err)))
 	}
+}
+
+// learnOfStop reads the final lines that a stopped publisher has left in the registry, so that the job can commit.
+func (in *inbox) learnOfStop(ctx context.Context, h RegisterServerHandler) {
+	if in.hello.Delivery != ExactlyOnce || in.isEndFinal() {
+		return
+	}
+	c, _, err := readContract(ctx, h, in.hello.Topic)
+	if err != nil {
+		in.log.Info("it is unknown where the publisher has stopped", "topic", in.hello.Topic, "cause", err)
+		return
+	}
+	in.lock()
+	defer in.unlock()
+	in.receiver.PublisherStopped(c.Stops)
 }
 
 // confirmAbsence asks the registry for the topic at every interval, while a finished source doubts that it is gone.

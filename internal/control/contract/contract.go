@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
 // entryPrefix ends with a no-break space, which the name of a topic cannot have.
@@ -24,6 +25,8 @@ type Contract struct {
 	Publisher   core.JobID      `json:"publisher"`
 	Type        json.RawMessage `json:"type"` // nil if it is unknown
 	Subscribers []Subscriber    `json:"subscribers"`
+	// Stops are set once the publisher has stopped, for the subscribers that were disconnected then.
+	Stops []topicwire.Stop `json:"stops,omitempty"`
 }
 
 // Subscriber is a source of another job.

@@ -70,6 +70,12 @@ func (r *Reader) Final(receiver *Receiver, checkpoint int64) (last *Checkpoint) 
 	return last
 }
 
+// PublisherStopped records the last final lines of a publisher, which a disconnected subscriber has not received.
+func (r *Receiver) PublisherStopped(stops []topicwire.Stop) {
+	r.stops = stops
+	r.settle()
+}
+
 // settle settles the latest checkpoint whose positions are now final upstream.
 func (r *Receiver) settle() {
 	if r.cfg.Guarantee != ExactlyOnce {
@@ -97,6 +103,9 @@ func (r *Receiver) isValid(c *Checkpoint) bool {
 // isFinal reports whether all of a checkpoint's positions are at or before the publisher's final lines.
 func (r *Receiver) isFinal(c *Checkpoint) bool {
 	return !slices.ContainsFunc(c.Streams, func(at topicwire.Shares) bool {
+		if slices.ContainsFunc(r.stops, func(s topicwire.Stop) bool { return s.Covers(at) }) {
+			return false
+		}
 		got := r.Streams[at.ID]
 		if got != nil && got.Generations == nil { // Without a connection, nothing was read since the restore.
 			return !r.beganFinal

@@ -25,6 +25,7 @@ type Reader struct {
 
 	watermark int64 // the last one emitted
 	idle      bool
+	woken     bool // records were emitted since EmitIdle, which have made the source active again
 	ended     bool // all streams have ended
 }
 
@@ -148,7 +149,7 @@ func (r *Reader) readRecords(s *stream, i *Item) Step {
 		s.since = s.epoch
 	}
 	repeated := max(share.Number, before) - before
-	share.Number = before
+	share.Number, r.woken = before, true
 	return Step{Action: EmitRecords, Position: share, Repeated: repeated}
 }
 
@@ -165,7 +166,7 @@ func (r *Reader) readControl(s *stream, i *Item) Step {
 		}
 		s.Idle = false
 	case h.Kind == frame.Idle:
-		s.Idle = true
+		s.Idle, r.idle = true, r.idle && !r.woken
 	case h.Kind == frame.End:
 		s.Ended = true
 	}
@@ -217,7 +218,11 @@ func (r *Reader) eventTime() Step {
 		return Step{} // The watermarks of some streams are still unknown.
 	}
 	mark, idle, ended := int64(math.MaxInt64), true, true
+	reached := mark // by the idle streams too
 	for _, s := range r.streams {
+		if !r.over(s) {
+			reached = min(reached, s.Mark)
+		}
 		if !s.Idle && !r.over(s) {
 			mark, idle = min(mark, s.Mark), false
 		}
@@ -227,8 +232,12 @@ func (r *Reader) eventTime() Step {
 	case ended:
 		r.ended = true
 	case r.publisher.table && !r.loading.Done: // Hold back the watermark, so that the snapshot's rows are not late.
+	case idle && reached > r.watermark: // The source has joined after that watermark, or has held it back.
+		r.watermark, r.idle = reached, false
+		r.Queue([]Item{{Kind: recheck}})
+		return Step{Action: EmitWatermark, Watermark: reached}
 	case idle && !r.idle:
-		r.idle = true
+		r.idle, r.woken = true, false
 		return Step{Action: EmitIdle}
 	case !idle && (mark > r.watermark || r.idle && mark > operator.NoTimestamp):
 		r.watermark, r.idle = max(mark, r.watermark), false

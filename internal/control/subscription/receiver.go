@@ -33,7 +33,8 @@ type Receiver struct {
 	settled int64       // latest checkpoint that was settled
 	final   int64       // latest checkpoint that is known to be final
 
-	beganFinal bool // the restored positions are final upstream, so no publisher has to confirm them
+	beganFinal bool             // the restored positions are final upstream, so no publisher has to confirm them
+	stops      []topicwire.Stop // see PublisherStopped
 }
 
 // Received tracks how far a stream has been received. A new connection resumes from there.

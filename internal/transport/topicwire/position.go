@@ -127,3 +127,19 @@ func Advance(all []Share, to Share) []Share {
 	}
 	return join(out)
 }
+
+// Stop is where a stream stood when its publisher was stopped.
+type Stop struct {
+	ID          StreamID     `json:"id"`
+	Generations []Generation `json:"generations"` // the latest ones
+	Final       uint64       `json:"final"`
+}
+
+// Covers reports whether positions in the stream were final at the stop. It cannot tell for other generations.
+func (s *Stop) Covers(at Shares) bool {
+	isOutside := func(share Share) bool {
+		return share.Generation < s.Generations[0].ID || share.Generation > s.Generations[len(s.Generations)-1].ID
+	}
+	return at.ID == s.ID && len(s.Generations) > 0 && !slices.ContainsFunc(at.Shares, isOutside) &&
+		AllValid(s.Generations, at.Shares) && !Beyond(at.Shares, s.Final)
+}
