@@ -951,7 +951,21 @@ test("topics: the jobs that they join, as one graph, and who reads how far behin
       return `${subtasks[0].host}:${subtasks[0].port}`;
     });
     await shows(page, row(page, "Card"), "string");
+    await shows(page, row(page, "Card"), (await topics())[0].subscribers[0]["job-name"]);
+    await shows(page, page.locator(".tile").filter({ hasText: "Subscribers connected" }), "2 of 2");
   });
+  const orders = await cluster.get("/topics/shop.orders");
+  const [reader] = orders.subscribers;
+  orders.subscribers = [
+    { ...reader, lag: 420, reading: { fields: [], problems: ["field <b>Cart</b> is missing (nearest: Card)"] } },
+    { ...reader, name: "older", job: jobs[2], connected: 0, lag: 7, reading: undefined },
+  ];
+  await visit("topic-problems", "topics/shop.orders", async (page) => {
+    await shows(page, page.locator(".notice"), "in shop.orders, field <b>Cart</b> is missing");
+    await shows(page, page.locator(".notice"), "not connected to shop.orders");
+    await shows(page, page.locator(".tile"), "420 records");
+    await shows(page, row(page, "Card"), "as older (unknown)");
+  }, { answers: { topics: () => ({ topics: [orders] }), "topics/shop.orders": () => orders } });
   await Promise.all(jobs.map((id) => cluster.cli("cancel", "-m", cluster.url, id)));
   await Promise.all(jobs.map((id) => cluster.inState(id, "CANCELED")));
 });

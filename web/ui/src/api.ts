@@ -329,6 +329,17 @@ export interface Worker {
 }
 
 // What a job publishes to others, and who reads it.
+export interface Subscriber {
+  name: string; // "" until the publisher knows it
+  job: string;
+  "job-name": string;
+  connected: number;
+  lag: number;
+  unacknowledged: number;
+  epoch: number;
+  reading?: { fields: string[]; problems?: string[] }; // absent if it is unknown
+}
+
 export interface Topic {
   name: string;
   job?: string; // who publishes it
@@ -338,8 +349,9 @@ export interface Topic {
   delivery: string;
   "on-slow": string;
   epoch: number;
-  subscribers: { name: string; job: string; "job-name": string; connected: number; lag: number; unacknowledged: number; epoch: number }[];
-  schema?: Schema;
+  subscribers: Subscriber[];
+  type?: string;
+  fields?: { path: string; type: string }[];
   subtasks?: { subtask: number; host: string; port: number }[];
 }
 
@@ -425,15 +437,6 @@ export interface Autoscaling {
   advisory: boolean;
   status: string;
   decisions: { time: number; from: number; to: number; reason: string; outcome: string; failure?: string; vertex?: string; "vertex-name"?: string }[];
-}
-
-export interface Schema {
-  kind: string;
-  type?: string;
-  len?: number;
-  fields?: { name: string; type: Schema }[];
-  key?: Schema;
-  elem?: Schema;
 }
 
 // A rescale, move or upgrade of a job.

@@ -1,8 +1,9 @@
 // Topics of pipelines, with the jobs that publish and read them: all jobs that belong together, as one drawing.
-import { usePoll, type Schema, type Topic } from "./api";
+import { usePoll, type JobHealth, type Subscriber, type Topic } from "./api";
 import { Drawing, type Way } from "./drawing";
 import { count, counted, cut } from "./format";
-import { Problem } from "./parts";
+import { urgency } from "./jobs";
+import { Health, Problem, Tile } from "./parts";
 
 const width = 220;
 const height = 58;
@@ -10,6 +11,7 @@ const height = 58;
 export function TopicsPage({ name }: { name: string }) {
   const seen = usePoll<{ topics: Topic[] }>("/topics", 2000);
   const jobs = usePoll<{ jobs: { jid: string; name: string; state: string }[] }>("/jobs/overview", 3000);
+  const health = new Map(usePoll<{ jobs: JobHealth[] }>("/jobs/health", 3000).value?.jobs.map((h) => [h.jid, h]));
   const topics = seen.value?.topics ?? [];
   const drawn = topics.length > most ? beside(topics, name) : topics;
   return (
@@ -17,10 +19,54 @@ export function TopicsPage({ name }: { name: string }) {
       <h1>Topics</h1>
       <Problem of={seen.error} />
       {seen.value && topics.length === 0 && <p class="empty">No job publishes or reads a topic. Connect jobs with <code>netty.Sink</code> and <code>netty.Source</code>.</p>}
+      {topics.length > 0 && <Summary topics={topics} health={health} />}
       {topics.length > drawn.length && <p class="soft">There are too many topics for one picture: it shows one that is chosen below, and the jobs and topics beside it.</p>}
-      {drawn.length > 0 && <Joined topics={drawn} selected={name} states={new Map((jobs.value?.jobs ?? []).map((j) => [j.jid, j.state]))} />}
+      {drawn.length > 0 && <Joined topics={drawn} selected={name} health={health} states={new Map((jobs.value?.jobs ?? []).map((j) => [j.jid, j.state]))} />}
       {topics.length > 0 && <Table topics={topics} selected={name} />}
       {name && <Details key={name} name={name} />}
+    </>
+  );
+}
+
+type Healths = Map<string, JobHealth>;
+
+const ailing = (h?: JobHealth) => ["failing", "stalled", "dropping", "slow"].includes(h?.health ?? "");
+
+// A subscriber without a name is not known to the publisher yet, or the publisher has not told in time.
+const disconnected = (t: Topic, s: Subscriber) => !s.connected && (!!s.name || !t.job);
+
+const jobName = (s: Subscriber) => s["job-name"] || s.job.slice(0, 8);
+
+const mostNotices = 5;
+
+// Summary has the state of all pipelines, and says what needs attention.
+function Summary({ topics, health }: { topics: Topic[]; health: Healths }) {
+  const all = topics.flatMap((t) => t.subscribers.map((s) => ({ t, s })));
+  const names = new Map([
+    ...topics.flatMap((t) => (t.job ? [[t.job, t["job-name"]] as const] : [])),
+    ...all.map(({ s }) => [s.job, jobName(s)] as const),
+  ]);
+  const healths = [...names.keys()].flatMap((id) => health.get(id) ?? []);
+  const lags = all.filter(({ s }) => s.name).map(({ s }) => s.lag);
+  const lacking = all.flatMap(({ t, s }) => (s.reading?.problems ?? []).map((p) => ({ job: s.job, text: `in ${t.name}, ${p}.` })));
+  const notices = [
+    ...lacking,
+    ...all.filter(({ t, s }) => disconnected(t, s)).map(({ t, s }) => ({ job: s.job, text: t.job ? `not connected to ${t.name}.` : `${t.name} has no publisher.` })),
+    ...healths.filter(ailing).map((h) => ({ job: h.jid, text: h.sentence })),
+  ];
+  return (
+    <>
+      <div class="tiles">
+        <Tile name="Worst job health"><Health of={urgency.find((kind) => healths.some((h) => h.health === kind)) ?? "unknown"} /></Tile>
+        <Tile name="Topics published">{topics.filter((t) => t.job).length} of {topics.length}</Tile>
+        <Tile name="Subscribers connected">{all.filter(({ s }) => s.connected).length} of {all.length}</Tile>
+        <Tile name="Largest lag">{lags.length ? counted(Math.max(...lags), "record") : "–"}</Tile>
+        <Tile name="Field problems">{lacking.length || (all.every(({ s }) => s.reading) ? 0 : "unknown")}</Tile>
+      </div>
+      {notices.slice(0, mostNotices).map((n) => (
+        <p key={n.job + n.text} class="notice"><a href={"#/jobs/" + n.job}>{names.get(n.job)}</a>: {n.text}</p>
+      ))}
+      {notices.length > mostNotices && <p class="soft">And {notices.length - mostNotices} more.</p>}
     </>
   );
 }
@@ -35,7 +81,7 @@ function beside(topics: Topic[], name: string): Topic[] {
 }
 
 // Joined draws jobs as boxes and topics as round ones between them.
-function Joined({ topics, selected, states }: { topics: Topic[]; selected: string; states: Map<string, string> }) {
+function Joined({ topics, selected, health, states }: { topics: Topic[]; selected: string; health: Healths; states: Map<string, string> }) {
   const names = new Map<string, string>();
   const ways: Way[] = [];
   for (const t of topics) {
@@ -45,9 +91,9 @@ function Joined({ topics, selected, states }: { topics: Topic[]; selected: strin
     }
     for (const s of t.subscribers) {
       names.set(s.job, s["job-name"] || names.get(s.job) || "");
-      // Who has no name yet is not known to the publisher, or the publisher has not told in time.
-      const broken = !s.connected && (!!s.name || !t.job);
-      ways.push({ from: "topic " + t.name, to: s.job, above: s.connected ? `lag ${count(s.lag)}` : broken ? "not connected" : "not known yet", below: "", kind: broken ? "broken" : undefined });
+      const broken = disconnected(t, s);
+      const lacks = s.reading?.problems?.length;
+      ways.push({ from: "topic " + t.name, to: s.job, above: s.connected ? `lag ${count(s.lag)}` : broken ? "not connected" : "not known yet", below: lacks ? `lacks ${counted(lacks, "field")}` : "", kind: broken || lacks ? "broken" : undefined });
     }
   }
   const nodes = [...[...names.keys()].map((id) => ({ id, width, height })), ...topics.map((t) => ({ id: "topic " + t.name, width, height }))];
@@ -61,19 +107,22 @@ function Joined({ topics, selected, states }: { topics: Topic[]; selected: strin
       selected={selected}
       nodes={nodes}
       ways={ways}
+      legend={<p class="legend">Boxes are jobs, and round ones topics. Lag is in records. A dashed line is not connected, or lacks a field.</p>}
       node={(id) => {
         const box = boxes.get(id)!;
         const isTopic = id.startsWith("topic ");
+        const of = health.get(id);
         return (
           <a class="node" href={box.href} aria-current={isTopic && id === "topic " + selected ? "true" : undefined} aria-label={`${isTopic ? "Topic" : "Job"} ${box.title}, ${box.about}`}>
             <title>{box.title}</title>
-            <rect class={isTopic ? "frame topic" : "frame"} width={width} height={height} rx={isTopic ? height / 2 : 8} />
+            <rect class={isTopic ? "frame topic" : ailing(of) ? "frame stale" : "frame"} width={width} height={height} rx={isTopic ? height / 2 : 8} />
             <svg width={width - 12} height={height}>
               <text x={isTopic ? 24 : 12} y={25} font-weight="600">
                 {cut(box.title, 26)}
               </text>
               <text class="soft" x={isTopic ? 24 : 12} y={43}>
                 {box.about}
+                {of && <> · <tspan class={"state health-" + of.health}>{of.health}</tspan></>}
               </text>
             </svg>
           </a>
@@ -84,7 +133,7 @@ function Joined({ topics, selected, states }: { topics: Topic[]; selected: strin
 }
 
 // alias is the name under which a job reads, if somebody chose one: else it begins with that of the job.
-const alias = (s: Topic["subscribers"][number]) => (!s.name || s.name.startsWith(s["job-name"]) ? "" : ` as ${s.name}`);
+const alias = (s: Subscriber) => (!s.name || s.name.startsWith(s["job-name"]) ? "" : ` as ${s.name}`);
 
 function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
   return (
@@ -92,7 +141,7 @@ function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
       <table>
         <thead>
           <tr>
-            <th>Topic</th><th>Publisher</th><th>Delivery</th><th>On slow</th><th class="n">Checkpoint</th><th>Subscriber</th>
+            <th>Topic</th><th>Publisher</th><th>Delivery</th><th>On slow</th><th class="n">Checkpoint</th><th>Subscriber</th><th>Reads</th>
             <th class="n">Connected</th><th class="n">Lag (records)</th><th class="n">Unacknowledged</th><th class="n">Acked checkpoint</th>
           </tr>
         </thead>
@@ -100,21 +149,22 @@ function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
           {topics.flatMap((t) =>
             (t.subscribers.length ? t.subscribers : [undefined]).map((s, i) => (
               <tr key={t.name + i} aria-current={t.name === selected ? "true" : undefined}>
-                <td>{i === 0 && <a href={"#/topics/" + encodeURIComponent(t.name)}>{t.name}</a>}</td>
+                <td>{i === 0 && <a href={"#/topics/" + encodeURIComponent(t.name)}>{t.name}</a>}{i === 0 && <div class="soft">{t.type}</div>}</td>
                 <td class="wrap">{i === 0 && (t.job ? <a href={"#/jobs/" + t.job}>{t["job-name"]}</a> : <span class="soft">none</span>)}</td>
                 <td class="one">{i === 0 && t.delivery}</td>
                 <td>{i === 0 && t["on-slow"]}</td>
                 <td class="n">{i === 0 && (t.epoch || "–")}</td>
                 {s ? (
                   <>
-                    <td class="wrap"><a href={"#/jobs/" + s.job}>{s["job-name"] || s.job.slice(0, 8)}</a>{alias(s)}</td>
+                    <td class="wrap"><a href={"#/jobs/" + s.job}>{jobName(s)}</a>{alias(s)}</td>
+                    <td class="one" title={s.reading?.fields.join(", ")}>{s.reading ? counted(s.reading.fields.length, "field") : "unknown"}</td>
                     <td class="n">{s.name || !t.job ? s.connected : "–"}</td>
                     <td class="n">{s.name ? count(s.lag) : "–"}</td>
                     <td class="n">{s.name ? count(s.unacknowledged) : "–"}</td>
                     <td class="n">{s.epoch || "–"}</td>
                   </>
                 ) : (
-                  <td class="soft" colSpan={5}>no subscribers</td>
+                  <td class="soft" colSpan={6}>no subscribers</td>
                 )}
               </tr>
             )),
@@ -125,16 +175,9 @@ function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
   );
 }
 
-// typeName spells a schema as a Go type.
-function typeName(s?: Schema): string {
-  const elem = s?.elem ? typeName(s.elem) : "";
-  const names: Record<string, string> = { slice: "[]" + elem, array: `[${s?.len}]${elem}`, pointer: "*" + elem, bytes: "[]byte", time: "time.Time" };
-  return s?.type || (s?.kind === "map" ? `map[${typeName(s.key)}]${elem}` : (names[s?.kind ?? ""] ?? s?.kind ?? ""));
-}
-
-// fields lists the fields of a schema and those nested in them, each with its path.
-const fields = (s: Schema, path: string): [string, string][] =>
-  s.elem ? fields(s.elem, path) : (s.fields ?? []).flatMap((f) => [[path + f.name, typeName(f.type)] as [string, string], ...fields(f.type, path + f.name + ".")]);
+// readers names the subscribers that read a field, or may do so.
+const readers = (t: Topic, path: string) =>
+  t.subscribers.filter((s) => s.reading?.fields.includes(path) ?? true).map((s) => jobName(s) + alias(s) + (s.reading ? "" : " (unknown)"));
 
 // Details are where subscribers reach the publisher, and what records look like.
 function Details({ name }: { name: string }) {
@@ -145,20 +188,24 @@ function Details({ name }: { name: string }) {
       <h2>{name}</h2>
       <Problem of={seen.error} />
       {t?.subtasks && <p>Published at <code>{t.subtasks.map((s) => `${s.host}:${s.port}`).join(", ")}</code></p>}
-      {t?.schema !== undefined && (
-        <>
-          <h3>Schema: {typeName(t.schema)}</h3>
+      {t?.type && <h3>Type: {t.type}</h3>}
+      {t?.fields && (
+        <div class="scroll">
           <table>
             <thead>
-              <tr><th>Field</th><th>Type</th></tr>
+              <tr><th>Field</th><th>Type</th><th>Read by</th></tr>
             </thead>
             <tbody>
-              {fields(t.schema, "").map(([path, type]) => (
-                <tr key={path}><td class="wrap">{path}</td><td class="wrap"><code>{type}</code></td></tr>
+              {t.fields.map(({ path, type }) => (
+                <tr key={path}>
+                  <td class="wrap">{path}</td>
+                  <td class="wrap"><code>{type}</code></td>
+                  <td class="wrap">{readers(t, path).join(", ") || <span class="soft">no subscriber</span>}</td>
+                </tr>
               ))}
             </tbody>
           </table>
-        </>
+        </div>
       )}
     </section>
   );
