@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/registry"
 )
@@ -39,5 +40,24 @@ func TestLeasedTopicsExpire(t *testing.T) {
 		wantTopics(t, m, all...)
 		time.Sleep(10 * time.Second)
 		wantTopics(t, m, all[1:3]...)
+	})
+}
+
+func TestAContractOutlivesItsTopicForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, cmd := registry.NewMemory(), registry.NewCommand(0)
+		defer session(t, m, nil, nil).close()
+		publish(t, m, "a", core.NewJobID())
+		all := []string{"flink/a", "flink/a/parallel-0", "flink/" + contract.EntryOf("a"), "flink/" + contract.EntryOf("b")}
+		for _, name := range all[2:] {
+			cmd.Operations = append(cmd.Operations, registry.PutBytes(registry.TopicKey(name), []byte("{}")))
+		}
+		if _, err := m.Commit(t.Context(), cmd); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(contractLifetime - time.Minute)
+		wantTopics(t, m, all...)
+		time.Sleep(2 * time.Minute)
+		wantTopics(t, m, all[:3]...)
 	})
 }

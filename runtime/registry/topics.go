@@ -158,7 +158,7 @@ func (t *Topics) mayCommit(ctx context.Context, cmd *pb.RegistryCommand) error {
 		if revision == 0 || owned[name] {
 			continue
 		}
-		if err := t.owns(ctx, topic, revision, puts); err != nil {
+		if err := t.owns(ctx, topic, revision, puts || isContract); err != nil {
 			return err
 		}
 		owned[name] = puts || !t.Remote

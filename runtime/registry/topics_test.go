@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/contract"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
@@ -40,7 +41,11 @@ func TestAJobWritesItsOwnTopicsOnly(t *testing.T) {
 	node, subtask := TopicKey("ns", "orders"), TopicKey("ns", "orders", "parallel-0")
 	at := commit(t, first, checked(command(0, PutBytes(node, ownedBy(first.Job))), Absent(node)))
 	commit(t, first, checked(command(0, PutBytes(subtask, []byte("here"))), Unchanged(node, at), Absent(subtask)))
+	terms, unpublished := TopicKey("ns", contract.EntryOf("orders")), TopicKey("ns", contract.EntryOf("new"))
+	commit(t, first, checked(command(0, PutBytes(terms, []byte("{}"))), Unchanged(node, at)))
 	for what, cmd := range map[string]*pb.RegistryCommand{
+		"another's contract":           checked(command(0, Delete(terms)), Unchanged(node, at)),
+		"a contract without topic":     checked(command(0, PutBytes(unpublished, nil)), Absent(TopicKey("ns", "new"))),
 		"another's topic":              checked(command(0, PutBytes(node, ownedBy(second.Job))), Unchanged(node, at)),
 		"another's subtask":            checked(command(0, Delete(subtask)), Unchanged(node, at)),
 		"a revision to come":           checked(command(0, PutBytes(subtask, []byte("x"))), Unchanged(node, at+9)),
@@ -67,7 +72,7 @@ func TestAJobWritesItsOwnTopicsOnly(t *testing.T) {
 	if _, err := second.Watch(t.Context(), &pb.WatchEntriesRequest{Kind: pb.RegistryKind_REGISTRY_KIND_RESULT}); core.KindOf(err) != core.PermissionDenied {
 		t.Errorf("results were watched: %v", err)
 	}
-	if got, _, err := second.Read(t.Context(), &pb.ReadEntriesRequest{Kind: topics}); err != nil || len(got) != 2 {
+	if got, _, err := second.Read(t.Context(), &pb.ReadEntriesRequest{Kind: topics}); err != nil || len(got) != 3 {
 		t.Errorf("topics: %v, %v", got, err)
 	}
 }

@@ -45,7 +45,7 @@ var furtherMains = []string{
 	"./test/e2e/programs/hoard", "./test/e2e/programs/staged", "./test/e2e/programs/wide",
 	"./test/e2e/programs/backlog", "./test/e2e/programs/sums", "./test/e2e/programs/renames",
 	"./test/chaos", "./test/chaos/audit",
-	"./test/differential",
+	"./test/differential", "./test/e2e/programs/fields",
 }
 
 var smoke = flag.Bool("smoke", false, "build only the programs of the smoke test")

@@ -49,7 +49,7 @@ func CheckJobs(ctx context.Context, c *rest.Client, changes []catalog.Change, wa
 				warn(reads + ", which gets no more rows")
 			case j.runs && lost(j.columns) != "": // All need the key.
 				return fmt.Errorf("%s, which needs %s: keep that, or change or stop the job first", reads, lost(j.columns))
-			case j.columns == nil:
+			case j.columns == nil && !j.described:
 				warn(reads + ", which cannot continue if it uses " + lost(all))
 			}
 		}
@@ -62,6 +62,8 @@ type readingJob struct {
 	name    string
 	runs    bool
 	columns []string // nil for a Go program, and for a job that has ended or is in another cluster
+	// described says that the registry has its fields, by which the Dispatcher judges the edit.
+	described bool
 }
 
 // jobsReading returns the subscribers of a topic that are outside the catalog.
@@ -85,7 +87,7 @@ func jobsReading(
 			return nil, fmt.Errorf("find out whether job %s reads the topic %s: %w", j.ID, name, err)
 		}
 		if columns := program.Subscribes[name]; columns != nil {
-			all, seen[j.ID] = append(all, readingJob{j.ID, j.Name, true, columns}), true
+			all, seen[j.ID] = append(all, readingJob{j.ID, j.Name, true, columns, false}), true
 		}
 	}
 	topic, err := c.Topic(ctx, name)
@@ -97,7 +99,7 @@ func jobsReading(
 		owner, _, _ := strings.Cut(s.Name, "/")
 		if t := stored.Find(owner); !seen[s.Job] && s.Name != "" && owner != s.Job.String() &&
 			(t == nil || t.Kind != catalog.Materialized) {
-			all, seen[s.Job] = append(all, readingJob{s.Job, s.JobName, !ended[s.Job], nil}), true
+			all, seen[s.Job] = append(all, readingJob{s.Job, s.JobName, !ended[s.Job], nil, s.Reading != nil}), true
 		}
 	}
 	return all, nil
