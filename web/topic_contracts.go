@@ -45,7 +45,8 @@ func (s *Server) reportTopics(ctx context.Context, next *graph.JobGraph, out *re
 	}
 	found, err := s.contracts().Job(ctx, next, true)
 	for _, b := range found.Breaks {
-		out.States = append(out.States, compat.State{Operator: "Topics", Outcome: compat.Dropped, Details: []string{b.Text}})
+		out.States = append(out.States,
+			compat.State{Operator: "Topics", Outcome: compat.Dropped, Details: []string{b.Text}})
 		out.NeedsConsent = true
 	}
 	return err

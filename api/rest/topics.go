@@ -104,7 +104,7 @@ func (c *Client) ForgetSubscriber(ctx context.Context, topic, subscriber string)
 // TopicQuestion describes a job that is about to start or switch.
 type TopicQuestion struct {
 	Topics   []graph.TopicUse `json:"topics"`
-	Restores bool             `json:"restores"` // it continues some state, and so the subscriptions of jobs that are stopped
+	Restores bool             `json:"restores"` // it continues some state, which has the stopped subscribers
 }
 
 // TopicFindings say what such a job lacks of the topics that it reads, and takes from the subscribers of its own.

@@ -15,7 +15,9 @@ import (
 )
 
 // publishUntilRead runs an embedded publisher of T, and stops both jobs when a subscriber of orderV1 has a record.
-func publishUntilRead[T any](t *testing.T, dir string, register netty.Option, more ...netty.Option) (published, read error) {
+func publishUntilRead[T any](
+	t *testing.T, dir string, register netty.Option, more ...netty.Option,
+) (published, read error) {
 	ctx, stop := context.WithCancel(t.Context())
 	var subscriber sync.WaitGroup
 	subscriber.Go(func() {
@@ -28,7 +30,8 @@ func publishUntilRead[T any](t *testing.T, dir string, register netty.Option, mo
 	})
 	_, published = job.Execute(ctx, "publisher", func(env *stream.Env) {
 		env.Parallelism(1).Checkpointing(stream.Every(50*time.Millisecond), stream.CheckpointDir(dir))
-		orders := stream.From(env, datagen.Generate(func(uint64) (order T) { return order }, datagen.Rate(100))).UID("in")
+		zero := func(uint64) (order T) { return order }
+		orders := stream.From(env, datagen.Generate(zero, datagen.Rate(100))).UID("in")
 		stream.To(orders, netty.Sink[T]("orders", register)).UID("out")
 	})
 	stop()
@@ -50,7 +53,8 @@ func TestEmbeddedPublisherNeedsConsentToRenameAField(t *testing.T) {
 	}
 	for _, registry := range []netty.Option{register, netty.Register(netty.MemoryRegisterServerHandler())} {
 		err, _ := publishUntilRead[renamed](t, dir, registry)
-		if err == nil || !strings.Contains(err.Error(), `subscriber "billing"`) || !strings.Contains(err.Error(), missing) {
+		if err == nil || !strings.Contains(err.Error(), `subscriber "billing"`) ||
+			!strings.Contains(err.Error(), missing) {
 			t.Fatalf("the publisher ended with %v", err)
 		}
 	}

@@ -49,7 +49,8 @@ func simulateLateJoin(t *testing.T, seed uint64) {
 		for _, j := range jobs {
 			k := j.currentTask()
 			if k.watermark.Load() != watermark || !k.idle.Load() {
-				t.Errorf("%s, job %d has the watermark %d, and idle is %t", when, j.index, k.watermark.Load(), k.idle.Load())
+				t.Errorf("%s, job %d has the watermark %d, and idle is %t", when, j.index,
+					k.watermark.Load(), k.idle.Load())
 			}
 		}
 	}

@@ -33,8 +33,8 @@ func Source[T any](topic string, opts ...Option) stream.Source[T] {
 
 func newSource[T any](topic string, o *options) stream.Source[T] {
 	return stream.Source[T]{
-		TopicUse: o.sourceUse(topic),
-		Name:     "NettySource " + topic, Faults: o.faults(topic, forSource), Redistribute: true, Topic: topic, Provisional: o.delivery == ExactlyOnce,
+		Name: "NettySource " + topic, Faults: o.faults(topic, forSource), Redistribute: true, Topic: topic,
+		TopicUse: o.sourceUse(topic), Provisional: o.delivery == ExactlyOnce,
 		Open: func(ctx *stream.RuntimeContext) (stream.Reader[T], error) { return openSource[T](ctx, topic, o) },
 	}
 }

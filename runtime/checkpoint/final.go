@@ -228,8 +228,9 @@ func (c *Coordinator) rollBack() {
 			source, v.after, c.final.latest))
 		return
 	case len(kept) == 0 && restored != "" && (v.after > 0 || !slices.Contains(c.cfg.Job.Fallbacks, graph.Restore{})):
-		fails(fmt.Sprintf("the job was started from %s, before which %s had read records that were rolled back upstream: start it from an earlier savepoint, or from none; "+
-			"if the publisher has restarted without its state, restore that instead, since committed output would be repeated",
+		fails(fmt.Sprintf("the job was started from %s, before which %s had read records that were rolled back "+
+			"upstream: start it from an earlier savepoint, or from none; if the publisher has restarted "+
+			"without its state, restore that instead, since committed output would be repeated",
 			restored, source))
 		return
 	}

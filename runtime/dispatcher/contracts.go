@@ -19,7 +19,8 @@ func (d *Dispatcher) checkTopics(ctx context.Context, job *graph.JobGraph, resto
 	if job.Restore.AllowNonRestored {
 		return nil
 	}
-	found, err := contractcheck.Registry{Registry: d.cfg.Registry, Namespace: d.cfg.TopicNamespace}.Job(ctx, job, restores)
+	topics := contractcheck.Registry{Registry: d.cfg.Registry, Namespace: d.cfg.TopicNamespace}
+	found, err := topics.Job(ctx, job, restores)
 	if err != nil || len(found.Breaks) == 0 {
 		return err
 	}
@@ -43,5 +44,6 @@ func isOrphanedContract(e *pb.RegistryEntry, all []*pb.RegistryEntry) bool {
 	namespace, name := path.Split(e.GetKey().GetName())
 	topic, isContract := contract.TopicOf(name)
 	topic = namespace + topic
-	return isContract && !slices.ContainsFunc(all, func(e *pb.RegistryEntry) bool { return e.GetKey().GetName() == topic })
+	isTopic := func(e *pb.RegistryEntry) bool { return e.GetKey().GetName() == topic }
+	return isContract && !slices.ContainsFunc(all, isTopic)
 }

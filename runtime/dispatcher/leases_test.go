@@ -48,7 +48,9 @@ func TestAContractOutlivesItsTopicForAWhile(t *testing.T) {
 		m, cmd := registry.NewMemory(), registry.NewCommand(0)
 		defer session(t, m, nil, nil).close()
 		publish(t, m, "a", core.NewJobID())
-		all := []string{"flink/a", "flink/a/parallel-0", "flink/" + contract.EntryOf("a"), "flink/" + contract.EntryOf("b")}
+		all := []string{
+			"flink/a", "flink/a/parallel-0", "flink/" + contract.EntryOf("a"), "flink/" + contract.EntryOf("b"),
+		}
 		for _, name := range all[2:] {
 			cmd.Operations = append(cmd.Operations, registry.PutBytes(registry.TopicKey(name), []byte("{}")))
 		}

@@ -65,7 +65,8 @@ func (c *checkpoints) markFinal(ctx context.Context, notice *pb.CheckpointComple
 		err = checkpoint.MarkFinal(ctx, folder)
 	}
 	if err != nil && ctx.Err() == nil {
-		c.m.log.Warn("output is committed only with the next checkpoint", keyCheckpoint, notice.GetCheckpoint(), keyCause, err)
+		c.m.log.Warn("output is committed only with the next checkpoint", keyCheckpoint, notice.GetCheckpoint(),
+			keyCause, err)
 	}
 	return err
 }

@@ -110,7 +110,8 @@ func (f *Findings) Publish(topic string, c *Contract, next *Type, restores bool)
 		lost := takenAway(was, reading, all)
 		switch {
 		case len(lost) > 0 && (restores || !s.Away):
-			f.Breaks = append(f.Breaks, Break{fmt.Sprintf("topic %q: %s %s: %s", topic, &s, effect, lost), s.remedy(next)})
+			text := fmt.Sprintf("topic %q: %s %s: %s", topic, &s, effect, lost)
+			f.Breaks = append(f.Breaks, Break{text, s.remedy(next)})
 		case len(all) > 0:
 			f.Warnings = append(f.Warnings, fmt.Sprintf("topic %q: %s %s: %s", topic, &s, effect, all))
 		}

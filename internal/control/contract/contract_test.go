@@ -37,7 +37,7 @@ func TestCompare(t *testing.T) {
 		Note   string
 		Parent *ancestor
 	}
-	table := typeOf[struct{ Order_ID int64 }]() //nolint:revive // the name of a column
+	table := typeOf[struct{ Order_ID int64 }]()
 	table.Table = &Table{Types: []string{"BIGINT NOT NULL"}}
 	for _, c := range []struct {
 		topic        *Type
@@ -82,7 +82,8 @@ func TestOnlyTakingAFieldAwayNeedsConsent(t *testing.T) {
 	}
 	for sets := range 1 << 12 {
 		was, next, read := sets&15, sets>>4&15, sets>>8
-		c := Contract{Subscribers: []Subscriber{{Name: "known", Reading: &Reading{Record: &withFields(read).Schema}}, {Name: "old"}}}
+		known := Subscriber{Name: "known", Reading: &Reading{Record: &withFields(read).Schema}}
+		c := Contract{Subscribers: []Subscriber{known, {Name: "old"}}}
 		c.Type, _ = json.Marshal(withFields(was))
 		var f Findings
 		f.Publish("t", &c, withFields(next), true)

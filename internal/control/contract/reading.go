@@ -180,7 +180,8 @@ func (c *comparison) value(published, read *place) {
 			c.read = append(c.read, path)
 			c.value(published.at(source.Type, path), read.at(f.Type, join(read.path, f.Name)))
 		} else if f.Name != blank {
-			c.missing(published, from, read.path, f.Name, func(s *codec.Schema) bool { return codec.SameLayout(s, f.Type) })
+			fits := func(s *codec.Schema) bool { return codec.SameLayout(s, f.Type) }
+			c.missing(published, from, read.path, f.Name, fits)
 		}
 	}
 }

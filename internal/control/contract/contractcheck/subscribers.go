@@ -36,7 +36,7 @@ func current(topic string, recorded []contract.Subscriber, jobs []graph.JobGraph
 	}
 	for _, s := range recorded {
 		runs := slices.ContainsFunc(jobs, func(job graph.JobGraph) bool { return job.ID == s.Job })
-		if !runs && !slices.ContainsFunc(all, func(successor contract.Subscriber) bool { return successor.Name == s.Name }) {
+		if !runs && !slices.ContainsFunc(all, func(next contract.Subscriber) bool { return next.Name == s.Name }) {
 			s.Away = s.Away || !s.Remote
 			all = append(all, s)
 		}
@@ -57,7 +57,9 @@ func sourcesOf(job *graph.JobGraph, topic string) (all []contract.Subscriber) {
 			}
 			if !use.CustomRegistry {
 				name := cmp.Or(use.Subscriber, job.Name+"/"+op.Name)
-				all = append(all, contract.Subscriber{Name: name, Job: job.ID, JobName: job.Name, Reading: readingOf(use)})
+				all = append(all, contract.Subscriber{
+					Name: name, Job: job.ID, JobName: job.Name, Reading: readingOf(use),
+				})
 			}
 		}
 	}

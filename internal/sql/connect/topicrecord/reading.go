@@ -23,7 +23,8 @@ func describeColumn(name string, t *types.Type) *contract.Column {
 		return nil
 	}
 	c := &contract.Column{
-		Name: name, Type: t.WithNotNull(false).String(), Key: describeColumn("", t.Key), Elem: describeColumn("", t.Elem),
+		Name: name, Type: t.WithNotNull(false).String(),
+		Key: describeColumn("", t.Key), Elem: describeColumn("", t.Elem),
 	}
 	for _, f := range t.Fields {
 		c.Fields = append(c.Fields, *describeColumn(f.Name, &f.Type))

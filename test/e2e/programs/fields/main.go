@@ -36,8 +36,8 @@ type total struct {
 
 func main() {
 	job.Main(os.Args[1], map[string]func(*stream.Env){
-		"price": build[withPrice]("orders"), "amount": build[withAmount]("orders"), "either": build[withEither]("orders"),
-		"totals": build[changelog.Change[total]]("totals"),
+		"price": build[withPrice]("orders"), "amount": build[withAmount]("orders"),
+		"either": build[withEither]("orders"), "totals": build[changelog.Change[total]]("totals"),
 	}[os.Args[2]])
 }
 
@@ -45,7 +45,8 @@ func build[T any](topic string) func(*stream.Env) {
 	return func(env *stream.Env) {
 		env.Parallelism(1).Checkpointing(stream.Every(500 * time.Millisecond))
 		if os.Args[1] == "publish" {
-			orders := stream.From(env, datagen.Generate(func(uint64) (order T) { return order }, datagen.Rate(5))).UID("in")
+			zero := func(uint64) (order T) { return order }
+			orders := stream.From(env, datagen.Generate(zero, datagen.Rate(5))).UID("in")
 			stream.To(orders, netty.Sink[T](topic)).UID("out")
 			return
 		}
