@@ -263,6 +263,9 @@ func (d *Dispatcher) SubmitJob(ctx context.Context, in *pb.SubmitJobRequest) (*p
 		return nil, core.E("submit job", core.Invalid, "", fmt.Errorf("the job graph is not valid JSON of a job graph: %w", err))
 	}
 	job = *staging.Resolve(&job, staging.Submission{ClusterCheckpoints: d.cfg.Checkpoints, Restores: job.Restore.Path != ""})
+	if job.Restore.Path == "" && len(job.Topics) == 0 { // Without state, consent concerns only topics.
+		job.Restore.AllowNonRestored = false
+	}
 	id := job.ID.String()
 	if err := d.cfg.Quotas.Check(&job); err != nil {
 		return nil, core.E("submit job", core.Invalid, id, err)
