@@ -94,16 +94,17 @@ const howToConsent = "accept that with --allowNonRestoredState (execution.state-
 func (f *Findings) Publish(topic string, c *Contract, next *Type, restores bool) {
 	was, _ := ParseType(c.Type) // Without a type, no field is known to be taken away.
 	for _, s := range c.Subscribers {
-		reading, effect := s.Reading, "would read zero values"
+		seen, reading, effect := next, s.Reading, "would read zero values"
 		switch {
 		case reading != nil && reading.Temporary, reading == nil && was == nil:
 			continue
 		case next.isMaterialized() && (reading == nil || reading.Materialized): // The catalog judges those.
 			continue
 		case reading == nil:
-			reading, effect = &Reading{Record: &was.Schema}, "may read wrong values, since its fields are unknown"
+			seen, reading = next.withoutFormerNames(), &Reading{Record: &was.withoutFormerNames().Schema}
+			effect = "may read wrong values, since its fields are unknown"
 		}
-		_, all := Compare(next, reading)
+		_, all := Compare(seen, reading)
 		if all.Fatal() && s.Reading != nil {
 			effect = "would fail"
 		}

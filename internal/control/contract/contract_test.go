@@ -121,6 +121,10 @@ func TestWhoHoldsUpAChange(t *testing.T) {
 		{typeOf[line](), true, ""},
 		{without, true, "go stopped sql table old"},
 		{without, false, "go sql table old"},
+		{typeOf[struct {
+			Item string
+			Cost int32 `state:"was=Price"`
+		}](), true, "sql table old"},
 		{wider, true, "go stopped old"},
 		{materialized, true, "go stopped sql"},
 	} {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/graph/codec"
+	"github.com/flink-go/flink-go/internal/engine/serde"
 )
 
 // Type describes the records of a topic. Publishers store it, so it is a stored format.
@@ -182,21 +183,31 @@ func renamed(columns, record *codec.Schema) *codec.Schema {
 // precede former ones.
 func sources(published, read []codec.Field, ofSQL bool) []int {
 	from, taken := slices.Repeat([]int{-1}, len(read)), make([]bool, len(published))
-	assign := func(takes func(f codec.Field, name string) bool) {
+	assign := func(takes func(f, p codec.Field) bool) {
 		for i, p := range published {
 			if taken[i] || p.Name == blank {
 				continue
 			}
-			j := slices.IndexFunc(read, func(f codec.Field) bool { return takes(f, p.Name) })
+			j := slices.IndexFunc(read, func(f codec.Field) bool { return takes(f, p) })
 			if j >= 0 && from[j] < 0 {
 				from[j], taken[i] = i, true
 			}
 		}
 	}
-	assign(func(f codec.Field, name string) bool { return f.Name == name })
-	assign(func(f codec.Field, name string) bool { return ofSQL && Alike(f.Name, name) })
-	assign(func(f codec.Field, name string) bool {
-		return slices.ContainsFunc(f.Was, func(was string) bool { return was == name || ofSQL && Alike(was, name) })
+	assign(func(f, p codec.Field) bool { return f.Name == p.Name })
+	assign(func(f, p codec.Field) bool { return ofSQL && Alike(f.Name, p.Name) })
+	assign(func(f, p codec.Field) bool {
+		return slices.ContainsFunc(f.Was, func(was string) bool { return was == p.Name || ofSQL && Alike(was, p.Name) })
 	})
+	assign(func(f, p codec.Field) bool { return slices.Contains(p.Was, f.Name) })
 	return from
+}
+
+// withoutFormerNames returns a copy for a subscriber that may not follow them.
+func (t *Type) withoutFormerNames() *Type {
+	text, _ := json.Marshal(t) // It has only strings, numbers and flags.
+	plain := new(Type)
+	_ = json.Unmarshal(text, plain)
+	serde.ForgetFormerNames(&plain.Schema)
+	return plain
 }
