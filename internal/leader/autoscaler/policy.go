@@ -118,9 +118,10 @@ func (p *policy) decide(now sample, c settings, last step) verdict {
 }
 
 func (p *policy) judge(now time.Time, s summary, c settings, last step) (v verdict) {
+	// The upper limit only stops growth. A vertex above it may need its subtasks, and shrinks when its load allows.
 	for _, g := range s.groups {
-		if within := min(max(g.wanted, g.least), g.most); g.fixed == "" && within != g.wanted {
-			v.change(g, within, "the parallelism must be from %d to %d", g.least, g.most)
+		if g.fixed == "" && g.wanted < g.least {
+			v.change(g, g.least, "the parallelism must be from %d to %d", g.least, g.most)
 		}
 	}
 	if len(v.step) > 0 {

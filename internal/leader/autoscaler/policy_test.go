@@ -304,3 +304,14 @@ func TestSaturatedVertexDoesNotFit(t *testing.T) {
 		}
 	}
 }
+
+func TestUpperLimitOnlyStopsGrowth(t *testing.T) {
+	for rate, want := range map[float64]int{2000: 8, 560: 8, 30: 1} {
+		s := simulate(1, 8, constant(rate))
+		s.settings.most = 2
+		s.run(20 * time.Hour)
+		if s.parallelism != want {
+			t.Errorf("%.0f records/s: parallelism %d, want %d, after %+v", rate, s.parallelism, want, s.decisions)
+		}
+	}
+}
