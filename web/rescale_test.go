@@ -57,7 +57,10 @@ func TestRescaleVertices(t *testing.T) {
 	if s, err := f.client.VertexScaling(t.Context(), id, sinkID); err != nil || s.Parallelism != 3 || s.Upper != 4 {
 		t.Errorf("%+v, %v", s, err)
 	}
-	f.send("PATCH", sink+"?parallelism=3", "").wantError(t, http.StatusConflict, "already")
+	again := f.send("PATCH", sink+"?parallelism=3", "")
+	if again.StatusCode != http.StatusAccepted || !f.cluster.rescaled[len(f.cluster.rescaled)-1].GetUnchanged() {
+		t.Errorf("a rescale to the present parallelism: %d %s", again.StatusCode, again.body)
+	}
 	f.send("PATCH", strings.Replace(sink, sinkID.String(), id.String(), 1)+"?parallelism=3", "").
 		wantError(t, http.StatusNotFound, "not found")
 

@@ -1155,6 +1155,7 @@ type RescaleJobRequest struct {
 	TriggerId     string                 `protobuf:"bytes,2,opt,name=trigger_id,json=triggerId,proto3" json:"trigger_id,omitempty"`
 	JobGraph      []byte                 `protobuf:"bytes,3,opt,name=job_graph,json=jobGraph,proto3" json:"job_graph,omitempty"` // JSON of graph.JobGraph, same job id
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                     // for the job's history; empty: a user has asked for it
+	Unchanged     bool                   `protobuf:"varint,5,opt,name=unchanged,proto3" json:"unchanged,omitempty"`              // the job has what was asked for, so the rescale succeeds without a move
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1215,6 +1216,13 @@ func (x *RescaleJobRequest) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *RescaleJobRequest) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
 }
 
 type RescaleJobResponse struct {
@@ -1600,13 +1608,14 @@ const file_rpc_proto_dispatcher_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
 	"trigger_id\x18\x02 \x01(\tR\ttriggerId\"\x1a\n" +
-	"\x18DisposeSavepointResponse\"~\n" +
+	"\x18DisposeSavepointResponse\"\x9c\x01\n" +
 	"\x11RescaleJobRequest\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\fR\x05jobId\x12\x1d\n" +
 	"\n" +
 	"trigger_id\x18\x02 \x01(\tR\ttriggerId\x12\x1b\n" +
 	"\tjob_graph\x18\x03 \x01(\fR\bjobGraph\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x14\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1c\n" +
+	"\tunchanged\x18\x05 \x01(\bR\tunchanged\"\x14\n" +
 	"\x12RescaleJobResponse\"\x94\x01\n" +
 	"\x11UpgradeJobRequest\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\fR\x05jobId\x12\x1d\n" +

@@ -25,6 +25,9 @@ const opUpgrade = "upgrade job"
 // RequestCheckpointOperation returns the outcome. On failure the job continues unchanged.
 func (d *Dispatcher) RescaleJob(ctx context.Context, in *pb.RescaleJobRequest) (*pb.RescaleJobResponse, error) {
 	const op = "rescale job"
+	if in.GetUnchanged() {
+		return &pb.RescaleJobResponse{}, d.confirmScale(ctx, op, in.GetJobId(), in.GetTriggerId())
+	}
 	job, err := d.nextGraph(op, in.GetJobGraph(), false)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ package rescale
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/flink-go/flink-go/conf"
@@ -32,7 +33,7 @@ func (plan Planner) replacing(old *graph.JobGraph) Planner {
 type Bounds struct{ Lower, Upper int }
 
 // ToParallelism plans a job with another default parallelism. Operators that set their own keep it. What was requested
-// for single vertices is dropped.
+// for single vertices is dropped. It returns old if nothing changes.
 func ToParallelism(old *graph.JobGraph, parallelism int, plan Planner) (*graph.JobGraph, error) {
 	settings := map[string]string{}
 	maps.Copy(settings, old.Program.Settings)
@@ -60,8 +61,12 @@ func ToParallelism(old *graph.JobGraph, parallelism int, plan Planner) (*graph.J
 		g.Scaling[i].Wanted = 0 // Override stays, so that the next upgrade does not take the setting for a new one.
 	}
 	if g.Hash == Planned(old).Hash && sameRequests(old, g) {
+		has := func(v graph.JobVertex) bool { return v.Parallelism == parallelism }
+		if old.Config.Parallelism == parallelism || slices.ContainsFunc(Planned(old).Vertices, has) {
+			return old, nil
+		}
 		return nil, refuse(core.Conflict,
-			"Job %s runs with parallelism %d already, or all of its operators set their own.", old.ID, parallelism)
+			"Job %s cannot get parallelism %d, because its program sets its own: name a vertex.", old.ID, parallelism)
 	}
 	g.ID, g.Program, g.Restore, g.ClientTimeout = old.ID, old.Program, graph.Restore{}, old.ClientTimeout
 	g.Program.Settings = settings

@@ -17,7 +17,7 @@ import (
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
-// ErrUnchanged is the cause of the error for a request that asks for what the job has.
+// ErrUnchanged is the cause of the error of ToBounds if the job has those bounds.
 var ErrUnchanged = errors.New("the job has that parallelism and those bounds already")
 
 // Rescaler begins rescales. All fields must be set.
@@ -40,6 +40,9 @@ func (r *Rescaler) ToParallelism(ctx context.Context, job *graph.JobGraph, paral
 	next, err := rescale.ToParallelism(job, parallelism, r.planner(ctx, job))
 	if err != nil {
 		return nil, err
+	}
+	if next == job {
+		return nil, r.begin(ctx, job, next, c)
 	}
 	warnings := rescale.LostOrders(job, next)
 	next.Warnings = append(next.Warnings, warnings...)
@@ -65,6 +68,9 @@ func (r *Rescaler) ToBounds(
 	if err != nil {
 		return err
 	}
+	if next == job {
+		return core.E("", core.Conflict, "", ErrUnchanged)
+	}
 	return r.begin(ctx, job, next, c)
 }
 
@@ -76,7 +82,9 @@ func (r *Rescaler) planner(ctx context.Context, job *graph.JobGraph) rescale.Pla
 
 func (r *Rescaler) begin(ctx context.Context, job, next *graph.JobGraph, c Cause) error {
 	if next == job {
-		return core.E("", core.Conflict, "", ErrUnchanged)
+		in := &pb.RescaleJobRequest{JobId: job.ID.Bytes(), TriggerId: c.Trigger, Unchanged: true}
+		_, err := r.Dispatcher.RescaleJob(ctx, in)
+		return err
 	}
 	to := *next
 	to.Restore, to.Fallbacks = graph.Restore{}, nil // It resumes from its own state.
