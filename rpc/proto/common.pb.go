@@ -263,15 +263,17 @@ func (x *ExecutionAttemptID) GetAttempt() int32 {
 
 // ErrorInfo is the wire form of a failure: a chain of causes, outermost first.
 type ErrorInfo struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Message       string                 `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`                                // one line
-	Stack         string                 `protobuf:"bytes,2,opt,name=stack,proto3" json:"stack,omitempty"`                                    // stack of user code; may be empty
-	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`                                      // core.Kind by name
-	Type          string                 `protobuf:"bytes,4,opt,name=type,proto3" json:"type,omitempty"`                                      // Go type of the root cause, shown as exceptionName
-	Lost          *PartitionLoss         `protobuf:"bytes,5,opt,name=lost,proto3" json:"lost,omitempty"`                                      // an input that the task could not read
-	WorkerExited  bool                   `protobuf:"varint,6,opt,name=worker_exited,json=workerExited,proto3" json:"worker_exited,omitempty"` // the task's worker exited, so its partitions are lost
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Message         string                 `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`                                        // one line
+	Stack           string                 `protobuf:"bytes,2,opt,name=stack,proto3" json:"stack,omitempty"`                                            // stack of user code; may be empty
+	Kind            string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`                                              // core.Kind by name
+	Type            string                 `protobuf:"bytes,4,opt,name=type,proto3" json:"type,omitempty"`                                              // Go type of the root cause, shown as exceptionName
+	Lost            *PartitionLoss         `protobuf:"bytes,5,opt,name=lost,proto3" json:"lost,omitempty"`                                              // an input that the task could not read
+	WorkerExited    bool                   `protobuf:"varint,6,opt,name=worker_exited,json=workerExited,proto3" json:"worker_exited,omitempty"`         // the task's worker exited, so its partitions are lost
+	HostFault       string                 `protobuf:"bytes,7,opt,name=host_fault,json=hostFault,proto3" json:"host_fault,omitempty"`                   // what the TaskManager has found wrong with its own machine; empty: nothing
+	UnreachablePeer string                 `protobuf:"bytes,8,opt,name=unreachable_peer,json=unreachablePeer,proto3" json:"unreachable_peer,omitempty"` // the data address of a worker whose machine does not answer
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ErrorInfo) Reset() {
@@ -344,6 +346,20 @@ func (x *ErrorInfo) GetWorkerExited() bool {
 		return x.WorkerExited
 	}
 	return false
+}
+
+func (x *ErrorInfo) GetHostFault() string {
+	if x != nil {
+		return x.HostFault
+	}
+	return ""
+}
+
+func (x *ErrorInfo) GetUnreachablePeer() string {
+	if x != nil {
+		return x.UnreachablePeer
+	}
+	return ""
 }
 
 // PartitionLoss names the producer of a result partition that is gone.
@@ -1118,14 +1134,17 @@ const file_rpc_proto_common_proto_rawDesc = "" +
 	"\x05graph\x18\x01 \x01(\fR\x05graph\x12\x16\n" +
 	"\x06vertex\x18\x02 \x01(\fR\x06vertex\x12\x18\n" +
 	"\asubtask\x18\x03 \x01(\x05R\asubtask\x12\x18\n" +
-	"\aattempt\x18\x04 \x01(\x05R\aattempt\"\xb7\x01\n" +
+	"\aattempt\x18\x04 \x01(\x05R\aattempt\"\x81\x02\n" +
 	"\tErrorInfo\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x14\n" +
 	"\x05stack\x18\x02 \x01(\tR\x05stack\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04type\x18\x04 \x01(\tR\x04type\x12-\n" +
 	"\x04lost\x18\x05 \x01(\v2\x19.flinkgo.v1.PartitionLossR\x04lost\x12#\n" +
-	"\rworker_exited\x18\x06 \x01(\bR\fworkerExited\"[\n" +
+	"\rworker_exited\x18\x06 \x01(\bR\fworkerExited\x12\x1d\n" +
+	"\n" +
+	"host_fault\x18\a \x01(\tR\thostFault\x12)\n" +
+	"\x10unreachable_peer\x18\b \x01(\tR\x0funreachablePeer\"[\n" +
 	"\rPartitionLoss\x12\x16\n" +
 	"\x06vertex\x18\x01 \x01(\fR\x06vertex\x12\x18\n" +
 	"\asubtask\x18\x02 \x01(\x05R\asubtask\x12\x18\n" +

@@ -64,8 +64,7 @@ type remoteSide struct {
 
 func (n *Network) newConn(nc net.Conn, peer string, identity core.Token, dialed bool) *conn {
 	r, w := rawio.Of(nc)
-	// The TCP timeout is longer than StallTimeout so that checkStall, whose error is more informative, fires first.
-	sockopt.LimitSilence(nc, n.cfg.StallTimeout+5*time.Second)
+	sockopt.ProbeIdle(nc, n.cfg.LinkTimeout)
 	return &conn{
 		net: n, nc: nc, peer: peer, identity: identity, dialed: dialed, done: make(chan struct{}), quickWriter: w,
 		frames: newSplitter(nc, r, &n.frames), lent: lending{back: make(chan struct{}, 1)},
@@ -77,7 +76,7 @@ var errPeerClosed = errors.New("the peer closed it")
 
 // lost wraps the cause of a connection's failure as the error for the tasks that used it.
 func (c *conn) lost(err error) error {
-	return core.E("data connection to worker", core.Unavailable, c.peer, err)
+	return core.E("data connection to worker", core.Unavailable, c.peer, asLinkError(c.peer, err))
 }
 
 // send writes one sealed frame. If hold is set and the frame fits, it is buffered until the next flush instead.

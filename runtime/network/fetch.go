@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/internal/engine/partition"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/internal/transport/frame"
+	"github.com/flink-go/flink-go/internal/transport/sockopt"
 )
 
 // A task fetches the partitions of another worker over a dedicated connection, so TCP provides the backpressure. Its
@@ -122,7 +123,7 @@ func (f *feed) fetch(address string, slice partition.Slice, deliver func([]byte)
 			tries = 0
 		}
 		if tries == fetchTries || retry.Sleep(f.ctx, fetchPause) != nil {
-			return fmt.Errorf("%w at %s: %w", errUnreachable, address, broken)
+			return fmt.Errorf("%w at %s: %w", errUnreachable, address, asLinkError(address, broken))
 		}
 	}
 }
@@ -173,6 +174,7 @@ func (f *feed) connect(address string) (*fetcher, error) {
 	if err != nil {
 		return nil, err
 	}
+	sockopt.ProbeIdle(nc, f.gate.net.cfg.LinkTimeout)
 	c := &fetcher{nc, bufio.NewReaderSize(nc, readBuffer), context.AfterFunc(f.ctx, func() { _ = nc.Close() })}
 	f.conns[address] = c
 	return c, nil

@@ -133,6 +133,9 @@ func (c *conn) readFor(g *Gate) {
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return
+	case errors.As(err, new(*os.SyscallError)):
+		c.fail(err) // The system reports it only once.
+		return
 	case err != nil:
 		c.reclaim() // The goroutine will hit the same error, or can read a frame that exceeds the buffer.
 		return

@@ -31,9 +31,11 @@ type Config struct {
 	// ConnectTimeout is how long a consumer tries to reach its producer's worker. The default is 2 minutes. There is no
 	// limit on waiting for the producer itself to be deployed.
 	ConnectTimeout time.Duration
-	// StallTimeout is how long a write may block, or sent data stay unacknowledged, before the connection counts as
-	// lost. The default is 1 minute.
+	// StallTimeout is how long a write may block before the connection counts as lost. The default is 1 minute.
 	StallTimeout time.Duration
+	// LinkTimeout is how long the machine of a connected peer may be silent. A consumer that cannot reach the machine
+	// at all gives up after half of it. The default is 25 seconds.
+	LinkTimeout time.Duration
 	// HandshakeTimeout limits the handshake of a new connection. The default is 5 seconds.
 	HandshakeTimeout time.Duration
 	// GoTimers makes tasks use Go timers instead of system timers, which ignore the simulated time of tests.
@@ -76,6 +78,9 @@ func New(cfg Config) *Network {
 	}
 	if cfg.StallTimeout <= 0 {
 		cfg.StallTimeout = time.Minute
+	}
+	if cfg.LinkTimeout <= 0 {
+		cfg.LinkTimeout = 25 * time.Second
 	}
 	if cfg.HandshakeTimeout <= 0 {
 		cfg.HandshakeTimeout = 5 * time.Second
@@ -148,7 +153,8 @@ func (n *Network) Close() error {
 func (n *Network) elapsed() time.Duration { return max(time.Since(n.start), 1) }
 
 // watch fails connections whose peer does not read: after the stall timeout, or after a second if the writing task must
-// end. It also reclaims connections that were lent to a task that is now busy. It sleeps while neither can happen.
+// end. It also fails those whose link is broken, and reclaims those that were lent to a task that is now busy. It
+// sleeps while none of this can happen.
 func (n *Network) watch() {
 	for {
 		select {
@@ -162,6 +168,7 @@ func (n *Network) watch() {
 		n.alerted.Store(false)
 		n.mu.Lock()
 		for c := range n.conns {
+			c.checkLink(n.cfg.LinkTimeout)
 			c.checkStall(n.cfg.StallTimeout)
 			c.reclaimFromBusy()
 		}

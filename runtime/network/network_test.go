@@ -539,8 +539,7 @@ func TestWriteToStalledPeerTimesOut(t *testing.T) {
 	n := newWorker(t, func(c *Config) { c.StallTimeout = 700 * time.Millisecond })
 	rawConsumer(t, n, 3)
 	_, err := send(n, newFakeTask(), attempt(upstream, 0, 0), strings.Repeat("x", 100<<20))
-	// The TCP timeout expires a few seconds later, and may win if this process was paused.
-	if err == nil || core.KindOf(errors.Unwrap(err)) == core.Canceled || !strings.Contains(err.Error(), "reads nothing") && !strings.Contains(err.Error(), syscall.ETIMEDOUT.Error()) {
+	if err == nil || core.KindOf(errors.Unwrap(err)) == core.Canceled || !strings.Contains(err.Error(), "reads nothing") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -110,13 +110,17 @@ const (
 	maxBackoff   = time.Second
 )
 
-// dial retries until either side has established a connection to p. It stops on a refusal, after ConnectTimeout, or
-// when the Network closes.
+// dial retries until either side has established a connection to p. It stops on a refusal, after ConnectTimeout, if the
+// link is broken, or when the Network closes.
 func (n *Network) dial(p *peer) {
 	deadline := time.Now().Add(n.cfg.ConnectTimeout)
 	backoff := retry.NewBackoff(firstBackoff, maxBackoff).WithJitter()
+	reached := time.Now()
 	for {
-		err := n.dialOnce(p)
+		err := asLinkError(p.address, n.dialOnce(p))
+		if !errors.As(err, new(*LinkError)) {
+			reached = time.Now()
+		}
 		n.mu.Lock()
 		have := p.conn != nil
 		if have {
@@ -128,7 +132,7 @@ func (n *Network) dial(p *peer) {
 			return
 		}
 		permanent := errors.As(err, new(*refusal)) || errors.As(err, new(*frame.VersionError))
-		if permanent || n.ctx.Err() != nil || time.Now().After(deadline) {
+		if permanent || n.ctx.Err() != nil || time.Now().After(deadline) || time.Since(reached) > n.cfg.LinkTimeout/2 {
 			if n.ctx.Err() != nil {
 				err = context.Cause(n.ctx)
 			}

@@ -1,7 +1,10 @@
 package network
 
 import (
+	"errors"
 	"net"
+	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -60,26 +63,51 @@ func TestAbandonedConnectionsDoNotReplaceTheLiveOne(t *testing.T) {
 	}
 }
 
-// Connections set TCP_USER_TIMEOUT, so a partitioned peer is detected sooner than with the system's default.
-func TestConnectionsSetTCPUserTimeout(t *testing.T) {
-	n := newWorker(t, func(c *Config) { c.StallTimeout = 7 * time.Second })
-	_ = rawPeer(t, n)
-	for range cap(n.handshakes) { // Filling the semaphore waits for the handshake to finish.
-		n.handshakes <- struct{}{}
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for c := range n.conns {
-		var limit int
-		var err error
-		sockopt.Control(c.nc, func(fd int) {
-			limit, err = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
-		})
-		if err != nil || limit != 12_000 {
-			t.Errorf("the system gives up after %d ms, %v; want 12000", limit, err)
+// deafen makes the kernel drop every packet for one socket, which looks like a cut cable to its peer.
+func deafen(t *testing.T, nc net.Conn) {
+	t.Helper()
+	sockopt.Control(nc, func(fd int) {
+		dropAll := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+		if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &dropAll); err != nil {
+			t.Fatal(err)
 		}
+	})
+}
+
+// A producer without credits sends nothing, so the idle connection stands for backpressure too.
+func TestBrokenLinkIsNoticed(t *testing.T) {
+	for _, state := range []string{"idle", "sending"} {
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+			n := newWorker(t, func(c *Config) { c.LinkTimeout, c.StallTimeout = time.Second, time.Hour })
+			nc, owner := rawConsumer(t, n, 3), newFakeTask()
+			o, err := send(n, owner, attempt(upstream, 0, 0), "x")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer o.Close()
+			c := o.streams[0].conn
+			for pending := true; pending; runtime.Gosched() {
+				_, pending = sockopt.Unanswered(c.nc)
+			}
+			deafen(t, nc)
+			if state == "sending" {
+				_, _ = c.send([]byte("lost"), nil, false) // The owner gets any error.
+			}
+			if err := owner.failure(t); !errors.As(err, new(*LinkError)) {
+				t.Errorf("got %v", err)
+			}
+		})
 	}
-	if len(n.conns) != 1 {
-		t.Errorf("%d connections", len(n.conns))
+}
+
+// The kernel of a paused worker keeps answering, although its window is closed.
+func TestPeerThatReadsNothingIsNoBrokenLink(t *testing.T) {
+	t.Parallel()
+	n := newWorker(t, func(c *Config) { c.LinkTimeout, c.StallTimeout = time.Second, 5*time.Second })
+	defer rawConsumer(t, n, 3).Close()
+	_, err := send(n, newFakeTask(), attempt(upstream, 0, 0), strings.Repeat("x", 32<<20))
+	if err == nil || !strings.Contains(err.Error(), "reads nothing") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/flink-go/flink-go/internal/engine/unreadable"
 	"github.com/flink-go/flink-go/internal/sys/sqlerr"
 	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/network"
 )
 
 // maxMessage limits the size of a reported error message or stack, since a program may put anything into an error.
@@ -29,6 +30,10 @@ func ErrorInfo(err error) *pb.ErrorInfo {
 	}
 	if lost, ok := errors.AsType[*partition.LostError](err); ok {
 		info.Lost = &pb.PartitionLoss{Vertex: lost.Vertex.Bytes(), Subtask: int32(lost.Subtask), Damaged: lost.Damaged}
+	}
+	link, isLink := errors.AsType[*network.LinkError](err)
+	if isLink {
+		info.UnreachablePeer = link.Peer
 	}
 	switch { // the scheduler decides by the kind whether to restart
 	case unreadable.Is(err):

@@ -151,6 +151,8 @@ func newHost(cfg HostConfig, start startTask) (*Host, error) {
 			Dial:     cfg.Dial,
 			GoTimers: cfg.GoTimers,
 			Log:      cfg.Log,
+
+			LinkTimeout: set.linkTimeout,
 		}),
 		start:       start,
 		pipelines:   pipelines(&cfg, &set),

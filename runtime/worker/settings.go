@@ -2,6 +2,7 @@ package worker
 
 import (
 	"strings"
+	"time"
 
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/graph"
@@ -23,9 +24,13 @@ type settings struct {
 	acceptsLoss    bool // checkpoints need not be in shared storage
 	encrypted      bool // use TLS for connections to other workers
 	insecure       bool // listeners may accept unauthenticated connections
+	linkTimeout    time.Duration
 	pipelines      map[string]string
 	latency        task.Latency // its Interval is the default for jobs that set none
 }
+
+// minLinkTimeout leaves TCP the time to repeat a lost packet.
+const minLinkTimeout = 2 * time.Second
 
 // settingKeys lists the configuration keys that a worker receives, in addition to those of job pipelines. All others
 // are withheld, so that user programs cannot read the cluster's credentials.
@@ -42,6 +47,8 @@ var settingKeys = [...]string{
 	conf.ExecutionCheckpointingInlineThreshold.Key,
 	conf.ExecutionCheckpointingLocalBackup.Key,
 	conf.ExecutionCheckpointingAllowEphemeral.Key,
+	conf.HeartbeatTimeout.Key,
+	conf.HeartbeatInterval.Key, // The timeout is checked against it.
 	conf.SSLInternalEnabled.Key,
 	conf.SecurityInsecure.Key,
 	conf.MetricsLatencyInterval.Key,
@@ -83,6 +90,7 @@ func readSettings(from map[string]string) (settings, error) {
 		managedPerSlot: int64(c.ManagedMemoryPerSlot()),
 		slots:          conf.TaskManagerNumberOfTaskSlots.Get(c),
 		localBackup:    conf.ExecutionCheckpointingLocalBackup.Get(c),
+		linkTimeout:    max(conf.HeartbeatTimeout.Get(c)/2, minLinkTimeout),
 		pipelines:      c.Pipelines(),
 		inlineState:    inlineState(conf.ExecutionCheckpointingInlineThreshold.Get(c)),
 		acceptsLoss:    conf.ExecutionCheckpointingAllowEphemeral.Get(c),

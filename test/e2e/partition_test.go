@@ -171,10 +171,10 @@ func (r *running) loseOneWay(way string) (changes int) {
 	return len(sessions) - 1
 }
 
-// TaskManagers do not reach each other, and all heartbeats arrive: the tasks fail after a minute, and not when the system gives the connections up.
+// TaskManagers do not reach each other, and all heartbeats arrive: the tasks fail within the heartbeat timeout.
 func TestHATaskManagerPartitionFailsTasks(t *testing.T) {
 	t.Parallel()
-	prereq.From(t, prereq.Release, "CI has the partitions of JobManagers, which need no timeout of a minute")
+	prereq.From(t, prereq.Release, "CI has the partitions of JobManagers, which need no such timeout")
 	r := startOn(t, apart(t))
 	r.cut(true, r.m.TaskManagers, r.m.TaskManagers...)
 	began := time.Now()

@@ -31,6 +31,23 @@ func LimitSilence(nc net.Conn, limit time.Duration) {
 	})
 }
 
+// Unanswered returns for how long the peer's machine has been silent although the system keeps asking, and whether any
+// data still waits for it. Unlike LimitSilence, it does not mistake a peer that reads nothing for one that is gone.
+func Unanswered(nc net.Conn) (silence time.Duration, pending bool) {
+	Control(nc, func(fd int) {
+		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		if err != nil {
+			return // Only TCP has it.
+		}
+		pending = info.Unacked > 0 || info.Notsent_bytes > 0
+		// The answer to a single probe may be on its way.
+		if info.Retransmits > 0 || info.Probes > 1 {
+			silence = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
+		}
+	})
+	return silence, pending
+}
+
 // HungUp tells whether the peer has closed a connection on which it has nothing more to say.
 func HungUp(nc net.Conn) (gone bool) {
 	Control(nc, func(fd int) {
