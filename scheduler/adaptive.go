@@ -27,6 +27,10 @@ type Condition struct {
 	Idle   bool // none is deployed
 	Ran    bool // they have done so before
 	Enough int  // the slots with which it could run; 0 if it waits for none
+
+	Crashes  int       // the failures of this graph that no loss or fault of a machine or connection explains
+	LastTry  bool      // the next failure would end the job
+	Stranded time.Time // when it last failed on a blocked TaskManager, and the others had no room for it
 }
 
 // Claim is a job as the Adapter sees it.
@@ -40,6 +44,8 @@ type Claim struct {
 	Move    *Moving
 	// RollsOut says that a rollout waits for the job to leave the outdated TaskManagers.
 	RollsOut bool
+
+	tooFew int // it has just failed with so many slots
 }
 
 // Moving describes a move that is under way.
@@ -86,9 +92,13 @@ const (
 	yieldPatience = 3 * time.Second
 	// unsteadyPatience is how long a job that must give up slots may be unable to take a checkpoint for that.
 	unsteadyPatience = 5 * time.Second
+	// restorePatience is how long the tasks of a job that could grow may take to run.
+	restorePatience = 30 * time.Second
 	// flapMemory is how long a job must keep its slots until earlier losses no longer delay its growth. It also limits
 	// that delay, and the pause after failed moves.
 	flapMemory = 10 * time.Minute
+
+	clockTime = "15:04:05 MST"
 )
 
 // Adapter decides when jobs shrink, grow and leave draining TaskManagers. It is pure: the slots of the cluster, the
@@ -97,6 +107,8 @@ type Adapter struct{ jobs map[core.JobID]*adaptation }
 
 // adaptation is what the Adapter remembers of a job. A zero time means that the condition does not hold.
 type adaptation struct {
+	sizing
+
 	steady, unsteady time.Time
 	sufficient       time.Time // it cannot run, but its lower bound is met
 	offered          time.Time // it could grow
@@ -131,13 +143,20 @@ func (a *Adapter) Decide(now time.Time, cluster slots.Inventory, claims []Claim)
 	shared := len(claims) > 1 && !cluster.OnDemand &&
 		slices.ContainsFunc(claims, func(c Claim) bool { return c.Enabled })
 	waits := make([]bool, len(claims))
+	known := make(map[core.JobID]*adaptation, len(claims))
 	for i := range claims {
 		c, h := &claims[i], cluster.Jobs[claims[i].Job]
-		if j := a.jobs[c.Job]; j != nil && j.standsBack {
+		j := a.jobs[c.Job]
+		if j == nil {
+			j = new(adaptation)
+		}
+		known[c.Job], c.tooFew = j, d.review(c, j)
+		if j.standsBack {
 			h.Needed = c.Enough
 		}
 		demands[i] = c.demand(h)
-		waits[i] = shared && c.Movable && c.Move == nil && c.Idle && c.Enough > 0 && h.Held+h.Leaving < demands[i].Least
+		waits[i] = shared && c.Movable && c.Move == nil && c.Idle && c.Enough > 0 &&
+			h.Held+h.Leaving < demands[i].Least && !c.fitsLastResort(cluster, demands[i])
 		if waits[i] {
 			demands[i].Held = 0
 		}
@@ -153,13 +172,8 @@ func (a *Adapter) Decide(now time.Time, cluster slots.Inventory, claims []Claim)
 	for i, demand := range demands {
 		d.urgent = d.urgent || demand.Held < demand.Least && demand.Least <= shares[i]
 	}
-	known := make(map[core.JobID]*adaptation, len(claims))
 	for i := range claims {
-		c, j := &claims[i], a.jobs[claims[i].Job]
-		if j == nil {
-			j = new(adaptation)
-		}
-		known[c.Job] = j
+		c, j := &claims[i], known[claims[i].Job]
 		v := d.decide(c, j, shares[i])
 		j.standsBack = waits[i] && shares[i] < demands[i].Least
 		if j.standsBack {
@@ -183,6 +197,10 @@ func (a *Adapter) Moved(now time.Time, job core.JobID, failure error) {
 	default:
 		j.failure, j.retryAt = failure, now.Add(retry.Delay(time.Second, flapMemory, j.failures))
 		j.failures++
+		if j.shrinkTo > 0 && j.crashes > 0 {
+			j.reject(now, j.shrinkTo)
+		}
+		j.crashes = 0 // They say nothing about the graph to which the job returns.
 	}
 }
 
@@ -191,6 +209,7 @@ func (c *Claim) demand(h slots.Holding) slots.Demand {
 	switch {
 	case c.Enabled && (c.Live || c.Move != nil):
 		d.Least, d.Most = c.Bounds.Slots()
+		d.Least = max(d.Least, c.tooFew+1)
 	case !c.Movable && c.Enough > 0: // a batch job runs its stages with fewer slots than it can use
 		d.Least = min(d.Most, max(h.Held, c.Enough))
 	case c.Movable && h.Leaving > 0:
@@ -200,6 +219,12 @@ func (c *Claim) demand(h slots.Holding) slots.Demand {
 		d.Least = d.Most
 	}
 	return d
+}
+
+// fitsLastResort reports whether the free slots of blocked TaskManagers would let the job run.
+func (c *Claim) fitsLastResort(cluster slots.Inventory, d slots.Demand) bool {
+	h := cluster.Jobs[c.Job]
+	return cluster.LastResort > 0 && h.Held+h.Leaving+cluster.Free+cluster.LastResort >= d.Least
 }
 
 // surplus is the number of slots that the job would give up for one that cannot run.
@@ -214,7 +239,7 @@ func (c *Claim) surplus(d slots.Demand) int {
 func (c *Claim) fit(n int) int {
 	least, _ := c.Bounds.Slots()
 	switch {
-	case c.Enabled && n >= least:
+	case c.Enabled && n >= least && c.Bounds.Usable(n) > c.tooFew:
 		return c.Bounds.Usable(n)
 	case !c.Enabled && n >= c.Has:
 		return c.Has
@@ -251,10 +276,14 @@ func (d *round) decide(c *Claim, j *adaptation, share int) Decision {
 		return d.rollOut(c, j, d.leavesOutdated(c, h))
 	case !c.Live || !c.Movable:
 		return Decision{}
+	case c.Has <= c.tooFew && c.Has < j.earlier:
+		return d.enlarge(c, j, slotsNow)
 	case short && c.Enabled:
 		return d.recover(c, j, share, slotsNow)
 	case !complete || h.Needed == 0 || j.left:
 		return Decision{}
+	case h.Leaving > 0 && h.Leaving == h.Blocked:
+		return d.leaveBlocked(c, j, slotsNow)
 	case h.Leaving > 0:
 		return d.leave(c, j, slotsNow)
 	case slotsNow > c.Has:
@@ -302,6 +331,9 @@ func (d *round) recover(c *Claim, j *adaptation, share, n int) Decision {
 		v.Slots = c.fit(min(share, h.Held+d.free) + h.Leaving)
 	}
 	since(&j.sufficient, d.now, v.Slots > 0)
+	if v.Slots == 0 && c.tooFew > 0 {
+		return Decision{Reason: j.sizePause()}
+	}
 	if v.Slots == 0 {
 		least, _ := c.Bounds.Slots()
 		return Decision{Reason: fmt.Sprintf("its lower bound needs %s, and there are %d for it",
@@ -340,6 +372,8 @@ func (d *round) leave(c *Claim, j *adaptation, n int) Decision {
 	v := Decision{Action: Move, Slots: n, Reason: "a TaskManager is being drained"}
 	at := d.now
 	switch {
+	case n == 0 && c.tooFew > 0:
+		return Decision{Reason: j.sizePause()}
 	case n == 0:
 		needs := c.Has
 		if c.Enabled {
@@ -355,6 +389,20 @@ func (d *round) leave(c *Claim, j *adaptation, n int) Decision {
 	}
 	v, at = j.forced(v, at)
 	return d.act(c, j, v, at)
+}
+
+// leaveBlocked decides for a job with slots on a blocked TaskManager. It shrinks only if it cannot run there.
+func (d *round) leaveBlocked(c *Claim, j *adaptation, n int) Decision {
+	v := Decision{Action: Move, Slots: n, Reason: "a TaskManager is blocked"}
+	switch {
+	case n > 0 && c.isStranded(d.now):
+		v.Action = Recover
+	case n < c.Has:
+		return Decision{Reason: "it uses a blocked TaskManager, because the others have too few slots for it"}
+	case !c.Steady: // Its JobMaster leaves with the restart.
+		return Decision{}
+	}
+	return d.act(c, j, v, d.now)
 }
 
 // yield decides for a job that holds more than its share.
@@ -386,8 +434,15 @@ func (j *adaptation) forced(v Decision, at time.Time) (Decision, time.Time) {
 }
 
 func (d *round) grow(c *Claim, j *adaptation, n int) Decision {
-	if !c.Steady {
+	if j.isFailing(d.now, c) {
+		return d.enlarge(c, j, n)
+	}
+	if !c.Steady && j.failure != nil { // It returns from a growth that has failed.
 		return Decision{}
+	}
+	if !c.Steady { // Its restore may never end with so few slots.
+		reason := fmt.Sprintf("its tasks do not run, and it can have %d slots in place of %d", n, c.Has)
+		return d.actIfStuck(c, j, Decision{Action: Recover, Slots: n, Reason: reason})
 	}
 	v := Decision{Action: Move, Slots: n, Reason: fmt.Sprintf("it can have %d slots in place of %d", n, c.Has)}
 	var wait time.Duration
@@ -410,6 +465,22 @@ func (d *round) grow(c *Claim, j *adaptation, n int) Decision {
 	return v
 }
 
+// actIfStuck returns a decision once the job's tasks have not run for long.
+func (d *round) actIfStuck(c *Claim, j *adaptation, v Decision) Decision {
+	at := j.unsteady.Add(max(c.Cooldown, restorePatience))
+	if at.After(d.now) {
+		d.wakeAt(at)
+		return Decision{}
+	}
+	return d.act(c, j, v, at)
+}
+
+func (d *round) wakeAt(at time.Time) {
+	if d.Next.IsZero() || at.Before(d.Next) {
+		d.Next = at
+	}
+}
+
 // act returns a decision if its time has come, and otherwise the reason for the wait.
 func (d *round) act(c *Claim, j *adaptation, v Decision, at time.Time) Decision {
 	if j.action != v.Action {
@@ -420,12 +491,11 @@ func (d *round) act(c *Claim, j *adaptation, v Decision, at time.Time) Decision 
 	}
 	if !at.After(d.now) {
 		d.free -= min(d.free, max(0, v.Slots-d.cluster.Jobs[c.Job].Held))
+		j.resize(c, v.Slots)
 		return v
 	}
-	if d.Next.IsZero() || at.Before(d.Next) {
-		d.Next = at
-	}
-	reason := fmt.Sprintf("a change is due at %s: %s", at.UTC().Format("15:04:05 MST"), v.Reason)
+	d.wakeAt(at)
+	reason := fmt.Sprintf("a change is due at %s: %s", at.UTC().Format(clockTime), v.Reason)
 	if j.failure != nil {
 		reason = fmt.Sprintf("%s; the last try failed: %v", reason, j.failure)
 	}

@@ -37,6 +37,8 @@ type adaptiveJob struct {
 	fails         bool // its planned moves
 	restarting    bool
 	standsBack    bool
+	blocked       bool // its leaving slots
+	fitsFrom      int  // its trials fail with fewer slots
 	said          string
 }
 
@@ -73,15 +75,24 @@ func (c *adaptiveCluster) event(t *testing.T, words []string) {
 		c.jobs = slices.Delete(c.jobs, at, at+1)
 	case "add":
 		c.slots += number(1)
-	case "lose", "drain": // NAME SLOTS
+	case "lose", "drain", "block": // NAME SLOTS
 		c.slots, c.jobs[at].held = c.slots-number(2), c.jobs[at].held-number(2)
-		if words[0] == "drain" {
+		c.jobs[at].blocked = words[0] == "block"
+		if words[0] != "lose" {
 			c.jobs[at].leaving += number(2)
 		}
 	case "moves-fail":
 		c.jobs[at].fails = true
 	case "keeps-restarting":
 		c.jobs[at].restarting = true
+	case "crash":
+		c.adapter.Crashed(c.now, c.jobs[at].Job)
+	case "last-try":
+		c.jobs[at].LastTry = true
+	case "stranded":
+		c.jobs[at].Stranded = c.now
+	case "fits-from": // NAME SLOTS
+		c.jobs[at].fitsFrom = number(2)
 	case "wait":
 		seconds = number(1)
 	default:
@@ -162,7 +173,11 @@ func (c *adaptiveCluster) observe() (slots.Inventory, []Claim) {
 		j.Steady = j.Enough == 0 && !j.restarting
 		j.Idle = j.Enough > 0
 		j.Ran = j.Ran || j.Steady
-		cluster.Jobs[j.Job] = slots.Holding{Needed: needed, Held: j.held, Leaving: j.leaving}
+		h := slots.Holding{Needed: needed, Held: j.held, Leaving: j.leaving}
+		if j.blocked {
+			h.Blocked = h.Leaving
+		}
+		cluster.Jobs[j.Job] = h
 		claims = append(claims, j.Claim)
 	}
 	return cluster, claims
@@ -175,6 +190,11 @@ func (c *adaptiveCluster) move(j *adaptiveJob, d Decision) {
 	cluster, claims := c.observe()
 	c.adapter.Decide(c.now, cluster, claims)
 	j.Move = nil
+	if d.Slots < j.fitsFrom && d.Action == Move {
+		c.adapter.Crashed(c.now, j.Job)
+		c.adapter.Moved(c.now, j.Job, errors.New("out of memory"))
+		return
+	}
 	if j.fails && d.Action == Move {
 		c.adapter.Moved(c.now, j.Job, errors.New("no checkpoint"))
 		return

@@ -92,13 +92,28 @@ func (x *ExecutionGraph) SlotsAssigned(now time.Time, assigned []Assigned) []Eff
 // were removed on request, as in a TaskManager's graceful shutdown, the restart strategy is not consulted.
 func (x *ExecutionGraph) SlotsLost(now time.Time, ids []int, cause FailureInfo) []Effect {
 	x.begin(now)
+	x.loss = x.loseSlots(ids, cause)
+	return x.end()
+}
+
+// Leave gives up the slots and partitions on a TaskManager, and restarts the attempts that need them. Unlike a loss, it
+// does not shorten the delay of a pending restart, because the failure may be the job's own.
+func (x *ExecutionGraph) Leave(now time.Time, tm core.ResourceID, cause FailureInfo) []Effect {
+	x.begin(now)
+	x.PartitionsLost(tm, cause)
+	x.loseSlots(slices.Sorted(maps.Keys(x.onTM[tm])), cause)
+	return x.end()
+}
+
+// loseSlots fails the attempts in slots, and reports whether the job held any of those.
+func (x *ExecutionGraph) loseSlots(ids []int, cause FailureInfo) (held bool) {
 	before := len(x.failures)
 	for _, id := range ids {
 		if id < 0 || id >= len(x.slots) || !x.slots[id].held {
 			continue
 		}
 		s := &x.slots[id]
-		x.loss = true
+		held = true
 		x.drop(s)
 		for _, t := range s.tasks {
 			if !t.current.deployed() {
@@ -116,7 +131,7 @@ func (x *ExecutionGraph) SlotsLost(now time.Time, ids []int, cause FailureInfo) 
 		x.failures[before+i].blameless = cause.Kind == core.Canceled.String()
 		x.failures[before+i].rpcFailure = true
 	}
-	return x.end()
+	return held
 }
 
 // drop takes a slot away from the regions that use it.

@@ -37,6 +37,7 @@ type ExecutionGraph struct {
 	slots    []sharedSlot
 	onTM     map[core.ResourceID]map[int]*sharedSlot // held slots
 	balance  slots.Rule
+	onDemand bool
 	arranged bool // it is final which tasks share a slot
 	regions  []region
 	stages   *stages // nil unless the job runs in stages
@@ -95,6 +96,7 @@ type Config struct {
 	// Placement is what the earlier ExecutionGraph has decided for this one; see Place.
 	Placement Placement
 	Balance   slots.Rule // taskmanager.load-balance.mode
+	OnDemand  bool       // idle TaskManagers are released, so a job that shrinks keeps as few as it can
 	// Transactions names those in a TaskResult of a vertex, for the user of a job that could not end them.
 	Transactions func(v *graph.JobVertex, prepared []byte) []string
 }
@@ -132,6 +134,7 @@ func New(cfg Config, now time.Time) (*ExecutionGraph, error) {
 		strategy:     strategy,
 		restart:      restart,
 		balance:      cfg.Balance,
+		onDemand:     cfg.OnDemand,
 		failFast:     cfg.FailOnUserError,
 		full:         failover == "full",
 		runs:         map[core.GraphID]bool{},

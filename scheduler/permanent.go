@@ -24,6 +24,9 @@ func (x *ExecutionGraph) restartable(f failed) bool {
 	}
 }
 
+// LastTry reports whether the restart strategy would let the next failure end the job.
+func (x *ExecutionGraph) LastTry() bool { return x.restart.spent(x.now) }
+
 // Patience returns how long the restart strategy would keep restarting if every attempt failed immediately.
 func (x *ExecutionGraph) Patience() time.Duration {
 	const endless = 10_000 // restarts

@@ -74,7 +74,11 @@ func (x *ExecutionGraph) Place(next *graph.JobGraph, held []slots.PoolSlot, size
 	x.locateState(s, next, sizes)
 	p := Placement{Slots: make([]slots.PoolSlot, SlotsOf(next))}
 	if len(held) > len(p.Slots) {
-		held = s.furnish(next.ID, held).keep(held, len(p.Slots), x.balance)
+		rule := x.balance
+		if x.onDemand {
+			rule = slots.Pack
+		}
+		held = s.furnish(next.ID, held).keep(held, len(p.Slots), rule)
 	}
 	copy(p.Slots, held)
 	balanced, limit := newSharing(next, x.balance).furnish(next.ID, p.Slots), 0.0

@@ -200,6 +200,22 @@ func TestSuccessorFollowsThePlacement(t *testing.T) {
 	})
 }
 
+func TestShrinkOnDemandEmptiesTaskManagers(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		job, next, size := drawShape(t, false), drawShape(t, false), rapid.IntRange(1, 4).Draw(t, "slots of each")
+		var tms []string
+		for i := range (SlotsOf(job) + SlotsOf(next) + size) / size * size {
+			tms = append(tms, fmt.Sprint("tm", i/size))
+		}
+		held := rapid.Permutation(slotsOn(tms)).Draw(t, "order")
+		x, _ := launch(t, Config{Job: job, OnDemand: true}, held[:SlotsOf(job)])
+		p := x.Place(next, held, nil)
+		if len(p.Subtasks()) != (SlotsOf(next)+size-1)/size {
+			t.Fatalf("it keeps %v", p.Slots)
+		}
+	})
+}
+
 func TestUnchangedGraphStaysWhereItIs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		job := drawShape(t, true)

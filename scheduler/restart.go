@@ -20,6 +20,7 @@ import (
 type restarter interface {
 	failed(now time.Time) (delay time.Duration, again bool)
 	lost(now time.Time) bool
+	spent(now time.Time) bool // whether a failure now would end the job
 }
 
 // newRestarter creates a restart strategy, by default exponential-delay. Zero fields get Flink's defaults, except for
@@ -64,6 +65,7 @@ type noRestart struct{}
 
 func (noRestart) failed(time.Time) (time.Duration, bool) { return 0, false }
 func (noRestart) lost(time.Time) bool                    { return false }
+func (noRestart) spent(time.Time) bool                   { return true }
 
 type fixedDelay struct {
 	left  int
@@ -79,6 +81,8 @@ func (f *fixedDelay) failed(time.Time) (time.Duration, bool) {
 }
 
 func (*fixedDelay) lost(time.Time) bool { return false }
+
+func (f *fixedDelay) spent(time.Time) bool { return f.left <= 0 }
 
 // failureRate restarts unless more than max failures fell into one interval.
 type failureRate struct {
@@ -98,6 +102,10 @@ func (f *failureRate) failed(now time.Time) (time.Duration, bool) {
 }
 
 func (*failureRate) lost(time.Time) bool { return false }
+
+func (f *failureRate) spent(now time.Time) bool {
+	return f.max <= 0 || len(f.recent) >= f.max && now.Sub(f.recent[len(f.recent)-f.max]) <= f.interval
+}
 
 // exponentialDelay waits longer after each failure, up to max, and starts over after a period of reset without
 // failures. Unlike Flink's strategy, it does not wait after the loss of a machine: backoff helps with failures of user
@@ -135,6 +143,10 @@ func (e *exponentialDelay) lost(now time.Time) bool {
 		e.current, e.failures = e.before.current, e.before.failures
 	}
 	return true
+}
+
+func (e *exponentialDelay) spent(now time.Time) bool {
+	return e.attempts > 0 && e.failures >= e.attempts && now.Sub(e.resumed) < e.reset
 }
 
 func (e *exponentialDelay) failed(now time.Time) (time.Duration, bool) {

@@ -1,6 +1,7 @@
 package slots
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -9,10 +10,12 @@ import (
 )
 
 // Inventory says who has the slots of a cluster. The slots of draining TaskManagers count only as Holding.Leaving.
+// Blocked TaskManagers count as draining.
 type Inventory struct {
 	Slots, Free int
 	OnDemand    bool // the cluster starts TaskManagers when it needs them
 	Startable   int  // the slots that it may still add in that way
+	LastResort  int  // the free slots of blocked TaskManagers
 	Draining    []core.ResourceID
 	Outdated    Outdated
 	Jobs        map[core.JobID]Holding
@@ -23,6 +26,7 @@ type Holding struct {
 	Needed  int // what it has declared
 	Held    int
 	Leaving int
+	Blocked int       // those of Leaving whose TaskManagers are only blocked
 	Hurry   time.Time // the earliest of its draining TaskManagers; see Manager.Hurry
 }
 
@@ -44,12 +48,20 @@ func (m *Manager) Inventory() Inventory {
 		}
 		in.Jobs[id] = h
 	}
-	for id, tm := range m.draining {
+	in.LastResort = m.lastResort()
+	leaving := maps.Clone(m.draining)
+	for _, tm := range m.blocked {
+		leaving[tm.id] = tm
+	}
+	for id, tm := range leaving {
 		in.Draining, in.Slots = append(in.Draining, id), in.Slots-tm.total
 		for _, s := range tm.slots {
 			if s.counted.held {
 				h := in.Jobs[s.job]
 				h.Held, h.Leaving = h.Held-1, h.Leaving+1
+				if !m.Drains(id) {
+					h.Blocked++
+				}
 				if h.Hurry.IsZero() || !tm.hurry.IsZero() && tm.hurry.Before(h.Hurry) {
 					h.Hurry = tm.hurry
 				}

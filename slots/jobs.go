@@ -105,6 +105,7 @@ func (m *Manager) Require(now time.Time, job core.JobID, required []Requirement)
 	b.pause(j, time.Time{})
 	if needed == 0 {
 		delete(m.jobs, job)
+		delete(m.least, job)
 		m.Weigh(now, job, 0)
 	}
 	return m.match(now)
@@ -164,10 +165,11 @@ func (m *Manager) capacity() int {
 // match assigns free slots to jobs, and starts workers if there are not enough. The oldest job comes first, but one
 // that can never have all its slots comes after the others.
 func (m *Manager) match(now time.Time) (out []ManagerEffect) {
+	out = m.releaseBlocked()
 	b, capacity := &m.backlog, m.capacity()
 	m.recount(now)
-	var visited []*managerJob // more than one stays unserved only if slots differ in size
-	for m.free > 0 {
+	var visited []*managerJob // more than one stays unserved only if slots differ in size, or are blocked
+	for m.free+m.lastResort() > 0 {
 		for j := b.smallest.first(); j != nil && j.needed <= capacity; j = b.smallest.first() {
 			b.setOversized(j, false)
 		}
@@ -194,7 +196,7 @@ func (m *Manager) match(now time.Time) (out []ManagerEffect) {
 func (m *Manager) serve(now time.Time, j *managerJob, out []ManagerEffect) []ManagerEffect {
 	for _, r := range unserved(j.required, m.owned[j.id]) {
 		for range r.Count {
-			tm, s := m.pick(r.Profile)
+			tm, s := m.pickFor(j.id, r.Profile)
 			if s == nil {
 				break
 			}

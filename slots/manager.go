@@ -92,6 +92,10 @@ type Manager struct {
 	wished   int // see Wish
 	version  int // see Version
 
+	blocked  []*managerTM // see Block
+	suspects map[core.JobID][]core.ResourceID
+	least    map[core.JobID]int // see SetLeast
+
 	// reindex and remove maintain these sums and indexes, so that no event has to scan all TaskManagers.
 	slots, free int
 	leaving     int // the slots of draining TaskManagers
@@ -143,6 +147,7 @@ type managerTM struct {
 	managed   bool // the driver started it, so the driver can end it
 	avoided   bool
 	reported  bool
+	blocked   bool
 	slots     []*managerSlot // by number
 	free      int            // number of free slots
 	offered   int            // number of slots included in Manager.free
@@ -210,6 +215,7 @@ func NewManager(cfg ManagerConfig) *Manager {
 		owned:    make(map[core.JobID]map[core.ResourceProfile]int),
 		hosts:    make(map[core.JobID]map[*managerSlot]*managerTM),
 		weights:  make(map[core.JobID]float64),
+		least:    make(map[core.JobID]int),
 		backlog:  newBacklog(),
 		usable:   newQueue(cfg.Rule.compare),
 		retrying: newQueue(byDue),
@@ -292,6 +298,7 @@ func (m *Manager) remove(tm *managerTM) {
 	delete(m.tms, tm.id)
 	delete(m.outdated, tm.id)
 	delete(m.draining, tm.id)
+	m.blocked = slices.DeleteFunc(m.blocked, func(other *managerTM) bool { return other == tm })
 	m.version++
 	if !tm.reported {
 		m.unreported--
@@ -383,6 +390,9 @@ func (m *Manager) reindex(now time.Time, tm *managerTM) {
 	tm.offered, tm.leaving = tm.free, 0
 	if m.Drains(tm.id) {
 		tm.offered, tm.leaving = 0, tm.total
+	}
+	if tm.blocked {
+		tm.offered = 0
 	}
 	m.leaving += tm.leaving
 	if tm.total != total || tm.offered != offered {
@@ -528,23 +538,32 @@ func (m *Manager) request(now time.Time, tm *managerTM, s *managerSlot) RequestS
 	return RequestSlot{core.SlotID{Resource: tm.id, Number: s.number}, s.job, s.alloc, s.profile}
 }
 
-// pick returns the free slot that the rule prefers, or nil if none matches want.
-func (m *Manager) pick(want core.ResourceProfile) (*managerTM, *managerSlot) {
+// pick returns the free slot that the rule prefers, or nil if none matches want. It skips some TaskManagers.
+func (m *Manager) pick(want core.ResourceProfile, skip []core.ResourceID) (*managerTM, *managerSlot) {
 	var best *managerTM
 	var slot *managerSlot
 	for _, tm := range m.usable.items {
-		if best != nil && !m.usable.before(tm, best) {
+		if best != nil && !m.usable.before(tm, best) || slices.Contains(skip, tm.id) {
 			continue
 		}
-		i := slices.IndexFunc(tm.slots, func(s *managerSlot) bool { return s.state == slotFree && s.profile.Matches(want) })
-		if i >= 0 {
-			best, slot = tm, tm.slots[i]
+		free := tm.freeSlot(want)
+		if free != nil {
+			best, slot = tm, free
 		}
 		if best == m.usable.first() {
 			break // the first TaskManager always fits, unless slots differ in size
 		}
 	}
 	return best, slot
+}
+
+func (tm *managerTM) freeSlot(want core.ResourceProfile) *managerSlot {
+	for _, s := range tm.slots {
+		if s.state == slotFree && s.profile.Matches(want) {
+			return s
+		}
+	}
+	return nil
 }
 
 // compare orders TaskManagers by their shares of free slots or their load, the preferred one first, without dividing.
@@ -652,7 +671,9 @@ type ManagerCounts struct{ TaskManagers, Slots, Free, PendingWorkers int }
 
 // Counts returns the numbers of TaskManagers, slots and pending workers.
 func (m *Manager) Counts() ManagerCounts {
-	return ManagerCounts{TaskManagers: len(m.tms), Slots: m.slots, Free: m.free, PendingWorkers: len(m.pending)}
+	return ManagerCounts{
+		TaskManagers: len(m.tms), Slots: m.slots, Free: m.free + m.lastResort(), PendingWorkers: len(m.pending),
+	}
 }
 
 // Staying returns the numbers of TaskManagers that are not being drained, and of their slots.

@@ -147,6 +147,7 @@ func (s *managerScript) run(t *testing.T, d *datadriven.TestData) string {
 			}
 			required = append(required, r)
 		}
+		s.m.SetLeast(scriptJob(plain[0]), scriptInt(t, d, "least", 0))
 		s.m.Weigh(s.now, scriptJob(plain[0]), float64(scriptInt(t, d, "subtasks", 0)))
 		return s.effects(s.m.Require(s.now, scriptJob(plain[0]), required))
 	case "requested":
@@ -164,6 +165,17 @@ func (s *managerScript) run(t *testing.T, d *datadriven.TestData) string {
 		return s.effects(s.m.SlotAvailable(s.now, slot(), instance, scriptAlloc(plain[2])))
 	case "drain", "undrain":
 		return s.effects(s.m.Drain(s.now, core.ResourceID(plain[0]), d.Cmd == "drain"))
+	case "block", "suspect": // The suspects are those of job1.
+		var ids []core.ResourceID
+		for _, id := range plain {
+			ids = append(ids, core.ResourceID(id))
+		}
+		if d.Cmd == "suspect" {
+			return s.effects(s.m.Block(s.now, nil, map[core.JobID][]core.ResourceID{scriptJob("job1"): ids}))
+		}
+		return s.effects(s.m.Block(s.now, ids, nil))
+	case "leavable":
+		return fmt.Sprint(s.m.Leavable(scriptJob(plain[0]), core.ResourceID(plain[1])))
 	case "wish":
 		return s.effects(s.m.Wish(s.now, scriptInt(t, d, "slots", 0)))
 	case "inventory":

@@ -7,6 +7,7 @@
 //	jobmasterapi    the contract between the Dispatcher and its JobMasters
 //	staging         decides whether a batch job runs stage by stage
 //	jobstart        decides from which state a JobMaster starts its job
+//	blocklist       decides which TaskManagers jobs avoid after failures
 //	jobfolder       tells a deleted checkpoint folder from one whose mount is gone
 //	rescale         changes the parallelism of a job or its vertices, and says which of them are tied
 //	move            the state machine of an upgrade, a rollback or a rescale

@@ -471,6 +471,7 @@ type DeclareRequiredResourcesRequest struct {
 	JobMasterToken  []byte                 `protobuf:"bytes,2,opt,name=job_master_token,json=jobMasterToken,proto3" json:"job_master_token,omitempty"`
 	Requirements    []*ResourceRequirement `protobuf:"bytes,3,rep,name=requirements,proto3" json:"requirements,omitempty"`
 	SubtasksPerSlot float64                `protobuf:"fixed64,4,opt,name=subtasks_per_slot,json=subtasksPerSlot,proto3" json:"subtasks_per_slot,omitempty"` // on average; 0 if it is not known
+	LeastSlots      int32                  `protobuf:"varint,5,opt,name=least_slots,json=leastSlots,proto3" json:"least_slots,omitempty"`                   // with which the job can run; 0: it needs all
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -529,6 +530,13 @@ func (x *DeclareRequiredResourcesRequest) GetRequirements() []*ResourceRequireme
 func (x *DeclareRequiredResourcesRequest) GetSubtasksPerSlot() float64 {
 	if x != nil {
 		return x.SubtasksPerSlot
+	}
+	return 0
+}
+
+func (x *DeclareRequiredResourcesRequest) GetLeastSlots() int32 {
+	if x != nil {
+		return x.LeastSlots
 	}
 	return 0
 }
@@ -971,6 +979,7 @@ func (*DisconnectJobMasterResponse) Descriptor() ([]byte, []int) {
 type HeartbeatFromJobMasterRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	JobId         []byte                 `protobuf:"bytes,1,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
+	Failure       *TaskManagerFailure    `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"` // set in an extra heartbeat after a failure
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1012,9 +1021,18 @@ func (x *HeartbeatFromJobMasterRequest) GetJobId() []byte {
 	return nil
 }
 
+func (x *HeartbeatFromJobMasterRequest) GetFailure() *TaskManagerFailure {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
+}
+
 type HeartbeatFromJobMasterResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Resources     *ClusterResources      `protobuf:"bytes,1,opt,name=resources,proto3" json:"resources,omitempty"`
+	Leave         []string               `protobuf:"bytes,2,rep,name=leave,proto3" json:"leave,omitempty"`        // after a failure: the TaskManagers whose slots the job is to give up
+	Stranded      bool                   `protobuf:"varint,3,opt,name=stranded,proto3" json:"stranded,omitempty"` // the failure is that of a blocked TaskManager, but the others have no room for the job
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1056,6 +1074,89 @@ func (x *HeartbeatFromJobMasterResponse) GetResources() *ClusterResources {
 	return nil
 }
 
+func (x *HeartbeatFromJobMasterResponse) GetLeave() []string {
+	if x != nil {
+		return x.Leave
+	}
+	return nil
+}
+
+func (x *HeartbeatFromJobMasterResponse) GetStranded() bool {
+	if x != nil {
+		return x.Stranded
+	}
+	return false
+}
+
+// TaskManagerFailure is a failure of a job on a TaskManager. See blocklist.Failure.
+type TaskManagerFailure struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	ResourceId      string                 `protobuf:"bytes,1,opt,name=resource_id,json=resourceId,proto3" json:"resource_id,omitempty"`
+	HostFault       string                 `protobuf:"bytes,2,opt,name=host_fault,json=hostFault,proto3" json:"host_fault,omitempty"`
+	UnreachablePeer string                 `protobuf:"bytes,3,opt,name=unreachable_peer,json=unreachablePeer,proto3" json:"unreachable_peer,omitempty"` // a resource ID
+	Checkpoint      int64                  `protobuf:"varint,4,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *TaskManagerFailure) Reset() {
+	*x = TaskManagerFailure{}
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskManagerFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskManagerFailure) ProtoMessage() {}
+
+func (x *TaskManagerFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskManagerFailure.ProtoReflect.Descriptor instead.
+func (*TaskManagerFailure) Descriptor() ([]byte, []int) {
+	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *TaskManagerFailure) GetResourceId() string {
+	if x != nil {
+		return x.ResourceId
+	}
+	return ""
+}
+
+func (x *TaskManagerFailure) GetHostFault() string {
+	if x != nil {
+		return x.HostFault
+	}
+	return ""
+}
+
+func (x *TaskManagerFailure) GetUnreachablePeer() string {
+	if x != nil {
+		return x.UnreachablePeer
+	}
+	return ""
+}
+
+func (x *TaskManagerFailure) GetCheckpoint() int64 {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return 0
+}
+
 type DrainTaskManagerRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ResourceId    string                 `protobuf:"bytes,1,opt,name=resource_id,json=resourceId,proto3" json:"resource_id,omitempty"`
@@ -1066,7 +1167,7 @@ type DrainTaskManagerRequest struct {
 
 func (x *DrainTaskManagerRequest) Reset() {
 	*x = DrainTaskManagerRequest{}
-	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[18]
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1078,7 +1179,7 @@ func (x *DrainTaskManagerRequest) String() string {
 func (*DrainTaskManagerRequest) ProtoMessage() {}
 
 func (x *DrainTaskManagerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[18]
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1091,7 +1192,7 @@ func (x *DrainTaskManagerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainTaskManagerRequest.ProtoReflect.Descriptor instead.
 func (*DrainTaskManagerRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{18}
+	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DrainTaskManagerRequest) GetResourceId() string {
@@ -1117,7 +1218,7 @@ type DrainTaskManagerResponse struct {
 
 func (x *DrainTaskManagerResponse) Reset() {
 	*x = DrainTaskManagerResponse{}
-	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[19]
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1129,7 +1230,7 @@ func (x *DrainTaskManagerResponse) String() string {
 func (*DrainTaskManagerResponse) ProtoMessage() {}
 
 func (x *DrainTaskManagerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[19]
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1142,7 +1243,7 @@ func (x *DrainTaskManagerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainTaskManagerResponse.ProtoReflect.Descriptor instead.
 func (*DrainTaskManagerResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{19}
+	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DrainTaskManagerResponse) GetRoom() bool {
@@ -1160,7 +1261,7 @@ type RequestTaskManagersRequest struct {
 
 func (x *RequestTaskManagersRequest) Reset() {
 	*x = RequestTaskManagersRequest{}
-	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[20]
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1172,7 +1273,7 @@ func (x *RequestTaskManagersRequest) String() string {
 func (*RequestTaskManagersRequest) ProtoMessage() {}
 
 func (x *RequestTaskManagersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[20]
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1185,7 +1286,7 @@ func (x *RequestTaskManagersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestTaskManagersRequest.ProtoReflect.Descriptor instead.
 func (*RequestTaskManagersRequest) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{20}
+	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{21}
 }
 
 type RequestTaskManagersResponse struct {
@@ -1197,7 +1298,7 @@ type RequestTaskManagersResponse struct {
 
 func (x *RequestTaskManagersResponse) Reset() {
 	*x = RequestTaskManagersResponse{}
-	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[21]
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1310,7 @@ func (x *RequestTaskManagersResponse) String() string {
 func (*RequestTaskManagersResponse) ProtoMessage() {}
 
 func (x *RequestTaskManagersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[21]
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1323,7 @@ func (x *RequestTaskManagersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestTaskManagersResponse.ProtoReflect.Descriptor instead.
 func (*RequestTaskManagersResponse) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{21}
+	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RequestTaskManagersResponse) GetTaskManagers() []*TaskManagerInfo {
@@ -1246,16 +1347,18 @@ type TaskManagerInfo struct {
 	MemoryBytes         int64                  `protobuf:"varint,10,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
 	Slots               []*SlotStatus          `protobuf:"bytes,11,rep,name=slots,proto3" json:"slots,omitempty"`
 	MetricsAddress      string                 `protobuf:"bytes,12,opt,name=metrics_address,json=metricsAddress,proto3" json:"metrics_address,omitempty"`
-	SlotFailure         string                 `protobuf:"bytes,13,opt,name=slot_failure,json=slotFailure,proto3" json:"slot_failure,omitempty"` // why the latest slot request failed; empty if it succeeded
-	Outdated            bool                   `protobuf:"varint,14,opt,name=outdated,proto3" json:"outdated,omitempty"`                         // its cluster.revision is not the leader's
-	Draining            bool                   `protobuf:"varint,15,opt,name=draining,proto3" json:"draining,omitempty"`                         // its free slots are given to no job
+	SlotFailure         string                 `protobuf:"bytes,13,opt,name=slot_failure,json=slotFailure,proto3" json:"slot_failure,omitempty"`                         // why the latest slot request failed; empty if it succeeded
+	Outdated            bool                   `protobuf:"varint,14,opt,name=outdated,proto3" json:"outdated,omitempty"`                                                 // its cluster.revision is not the leader's
+	Draining            bool                   `protobuf:"varint,15,opt,name=draining,proto3" json:"draining,omitempty"`                                                 // its free slots are given to no job
+	BlockedReason       string                 `protobuf:"bytes,16,opt,name=blocked_reason,json=blockedReason,proto3" json:"blocked_reason,omitempty"`                   // why it is used only as a last resort; empty if it is not blocked
+	BlockedUntilMillis  int64                  `protobuf:"varint,17,opt,name=blocked_until_millis,json=blockedUntilMillis,proto3" json:"blocked_until_millis,omitempty"` // since 1970
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
 
 func (x *TaskManagerInfo) Reset() {
 	*x = TaskManagerInfo{}
-	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[22]
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1267,7 +1370,7 @@ func (x *TaskManagerInfo) String() string {
 func (*TaskManagerInfo) ProtoMessage() {}
 
 func (x *TaskManagerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[22]
+	mi := &file_rpc_proto_resourcemanager_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1280,7 +1383,7 @@ func (x *TaskManagerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskManagerInfo.ProtoReflect.Descriptor instead.
 func (*TaskManagerInfo) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{22}
+	return file_rpc_proto_resourcemanager_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TaskManagerInfo) GetResourceId() string {
@@ -1388,6 +1491,20 @@ func (x *TaskManagerInfo) GetDraining() bool {
 	return false
 }
 
+func (x *TaskManagerInfo) GetBlockedReason() string {
+	if x != nil {
+		return x.BlockedReason
+	}
+	return ""
+}
+
+func (x *TaskManagerInfo) GetBlockedUntilMillis() int64 {
+	if x != nil {
+		return x.BlockedUntilMillis
+	}
+	return 0
+}
+
 var File_rpc_proto_resourcemanager_proto protoreflect.FileDescriptor
 
 const file_rpc_proto_resourcemanager_proto_rawDesc = "" +
@@ -1431,12 +1548,14 @@ const file_rpc_proto_resourcemanager_proto_rawDesc = "" +
 	"\x19RegisterJobMasterResponse\"b\n" +
 	"\x13ResourceRequirement\x125\n" +
 	"\aprofile\x18\x01 \x01(\v2\x1b.flinkgo.v1.ResourceProfileR\aprofile\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x05R\x05count\"\xd3\x01\n" +
+	"\x05count\x18\x02 \x01(\x05R\x05count\"\xf4\x01\n" +
 	"\x1fDeclareRequiredResourcesRequest\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\fR\x05jobId\x12(\n" +
 	"\x10job_master_token\x18\x02 \x01(\fR\x0ejobMasterToken\x12C\n" +
 	"\frequirements\x18\x03 \x03(\v2\x1f.flinkgo.v1.ResourceRequirementR\frequirements\x12*\n" +
-	"\x11subtasks_per_slot\x18\x04 \x01(\x01R\x0fsubtasksPerSlot\"^\n" +
+	"\x11subtasks_per_slot\x18\x04 \x01(\x01R\x0fsubtasksPerSlot\x12\x1f\n" +
+	"\vleast_slots\x18\x05 \x01(\x05R\n" +
+	"leastSlots\"^\n" +
 	" DeclareRequiredResourcesResponse\x12:\n" +
 	"\tresources\x18\x01 \x01(\v2\x1c.flinkgo.v1.ClusterResourcesR\tresources\"\x8d\x02\n" +
 	"\x10ClusterResources\x12#\n" +
@@ -1469,11 +1588,23 @@ const file_rpc_proto_resourcemanager_proto_rawDesc = "" +
 	"\x10job_master_token\x18\x02 \x01(\fR\x0ejobMasterToken\x12\x1d\n" +
 	"\n" +
 	"job_status\x18\x03 \x01(\tR\tjobStatus\"\x1d\n" +
-	"\x1bDisconnectJobMasterResponse\"6\n" +
+	"\x1bDisconnectJobMasterResponse\"p\n" +
 	"\x1dHeartbeatFromJobMasterRequest\x12\x15\n" +
-	"\x06job_id\x18\x01 \x01(\fR\x05jobId\"\\\n" +
+	"\x06job_id\x18\x01 \x01(\fR\x05jobId\x128\n" +
+	"\afailure\x18\x02 \x01(\v2\x1e.flinkgo.v1.TaskManagerFailureR\afailure\"\x8e\x01\n" +
 	"\x1eHeartbeatFromJobMasterResponse\x12:\n" +
-	"\tresources\x18\x01 \x01(\v2\x1c.flinkgo.v1.ClusterResourcesR\tresources\"N\n" +
+	"\tresources\x18\x01 \x01(\v2\x1c.flinkgo.v1.ClusterResourcesR\tresources\x12\x14\n" +
+	"\x05leave\x18\x02 \x03(\tR\x05leave\x12\x1a\n" +
+	"\bstranded\x18\x03 \x01(\bR\bstranded\"\x9f\x01\n" +
+	"\x12TaskManagerFailure\x12\x1f\n" +
+	"\vresource_id\x18\x01 \x01(\tR\n" +
+	"resourceId\x12\x1d\n" +
+	"\n" +
+	"host_fault\x18\x02 \x01(\tR\thostFault\x12)\n" +
+	"\x10unreachable_peer\x18\x03 \x01(\tR\x0funreachablePeer\x12\x1e\n" +
+	"\n" +
+	"checkpoint\x18\x04 \x01(\x03R\n" +
+	"checkpoint\"N\n" +
 	"\x17DrainTaskManagerRequest\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12\x12\n" +
@@ -1482,7 +1613,7 @@ const file_rpc_proto_resourcemanager_proto_rawDesc = "" +
 	"\x04room\x18\x01 \x01(\bR\x04room\"\x1c\n" +
 	"\x1aRequestTaskManagersRequest\"_\n" +
 	"\x1bRequestTaskManagersResponse\x12@\n" +
-	"\rtask_managers\x18\x01 \x03(\v2\x1b.flinkgo.v1.TaskManagerInfoR\ftaskManagers\"\xd2\x04\n" +
+	"\rtask_managers\x18\x01 \x03(\v2\x1b.flinkgo.v1.TaskManagerInfoR\ftaskManagers\"\xab\x05\n" +
 	"\x0fTaskManagerInfo\x12\x1f\n" +
 	"\vresource_id\x18\x01 \x01(\tR\n" +
 	"resourceId\x12\x1f\n" +
@@ -1503,7 +1634,9 @@ const file_rpc_proto_resourcemanager_proto_rawDesc = "" +
 	"\x0fmetrics_address\x18\f \x01(\tR\x0emetricsAddress\x12!\n" +
 	"\fslot_failure\x18\r \x01(\tR\vslotFailure\x12\x1a\n" +
 	"\boutdated\x18\x0e \x01(\bR\boutdated\x12\x1a\n" +
-	"\bdraining\x18\x0f \x01(\bR\bdraining2\xa7\b\n" +
+	"\bdraining\x18\x0f \x01(\bR\bdraining\x12%\n" +
+	"\x0eblocked_reason\x18\x10 \x01(\tR\rblockedReason\x120\n" +
+	"\x14blocked_until_millis\x18\x11 \x01(\x03R\x12blockedUntilMillis2\xa7\b\n" +
 	"\x0fResourceManager\x12i\n" +
 	"\x14RegisterTaskExecutor\x12'.flinkgo.v1.RegisterTaskExecutorRequest\x1a(.flinkgo.v1.RegisterTaskExecutorResponse\x12W\n" +
 	"\x0eSendSlotReport\x12!.flinkgo.v1.SendSlotReportRequest\x1a\".flinkgo.v1.SendSlotReportResponse\x12`\n" +
@@ -1528,7 +1661,7 @@ func file_rpc_proto_resourcemanager_proto_rawDescGZIP() []byte {
 	return file_rpc_proto_resourcemanager_proto_rawDescData
 }
 
-var file_rpc_proto_resourcemanager_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_rpc_proto_resourcemanager_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_rpc_proto_resourcemanager_proto_goTypes = []any{
 	(*RegisterTaskExecutorRequest)(nil),      // 0: flinkgo.v1.RegisterTaskExecutorRequest
 	(*RegisterTaskExecutorResponse)(nil),     // 1: flinkgo.v1.RegisterTaskExecutorResponse
@@ -1548,57 +1681,59 @@ var file_rpc_proto_resourcemanager_proto_goTypes = []any{
 	(*DisconnectJobMasterResponse)(nil),      // 15: flinkgo.v1.DisconnectJobMasterResponse
 	(*HeartbeatFromJobMasterRequest)(nil),    // 16: flinkgo.v1.HeartbeatFromJobMasterRequest
 	(*HeartbeatFromJobMasterResponse)(nil),   // 17: flinkgo.v1.HeartbeatFromJobMasterResponse
-	(*DrainTaskManagerRequest)(nil),          // 18: flinkgo.v1.DrainTaskManagerRequest
-	(*DrainTaskManagerResponse)(nil),         // 19: flinkgo.v1.DrainTaskManagerResponse
-	(*RequestTaskManagersRequest)(nil),       // 20: flinkgo.v1.RequestTaskManagersRequest
-	(*RequestTaskManagersResponse)(nil),      // 21: flinkgo.v1.RequestTaskManagersResponse
-	(*TaskManagerInfo)(nil),                  // 22: flinkgo.v1.TaskManagerInfo
-	(*HardwareDescription)(nil),              // 23: flinkgo.v1.HardwareDescription
-	(*ResourceProfile)(nil),                  // 24: flinkgo.v1.ResourceProfile
-	(*DrainState)(nil),                       // 25: flinkgo.v1.DrainState
-	(*SlotReport)(nil),                       // 26: flinkgo.v1.SlotReport
-	(*SlotID)(nil),                           // 27: flinkgo.v1.SlotID
-	(*SlotStatus)(nil),                       // 28: flinkgo.v1.SlotStatus
+	(*TaskManagerFailure)(nil),               // 18: flinkgo.v1.TaskManagerFailure
+	(*DrainTaskManagerRequest)(nil),          // 19: flinkgo.v1.DrainTaskManagerRequest
+	(*DrainTaskManagerResponse)(nil),         // 20: flinkgo.v1.DrainTaskManagerResponse
+	(*RequestTaskManagersRequest)(nil),       // 21: flinkgo.v1.RequestTaskManagersRequest
+	(*RequestTaskManagersResponse)(nil),      // 22: flinkgo.v1.RequestTaskManagersResponse
+	(*TaskManagerInfo)(nil),                  // 23: flinkgo.v1.TaskManagerInfo
+	(*HardwareDescription)(nil),              // 24: flinkgo.v1.HardwareDescription
+	(*ResourceProfile)(nil),                  // 25: flinkgo.v1.ResourceProfile
+	(*DrainState)(nil),                       // 26: flinkgo.v1.DrainState
+	(*SlotReport)(nil),                       // 27: flinkgo.v1.SlotReport
+	(*SlotID)(nil),                           // 28: flinkgo.v1.SlotID
+	(*SlotStatus)(nil),                       // 29: flinkgo.v1.SlotStatus
 }
 var file_rpc_proto_resourcemanager_proto_depIdxs = []int32{
-	23, // 0: flinkgo.v1.RegisterTaskExecutorRequest.hardware:type_name -> flinkgo.v1.HardwareDescription
-	24, // 1: flinkgo.v1.RegisterTaskExecutorRequest.slot_profile:type_name -> flinkgo.v1.ResourceProfile
-	25, // 2: flinkgo.v1.RegisterTaskExecutorRequest.drain:type_name -> flinkgo.v1.DrainState
-	26, // 3: flinkgo.v1.SendSlotReportRequest.report:type_name -> flinkgo.v1.SlotReport
-	24, // 4: flinkgo.v1.ResourceRequirement.profile:type_name -> flinkgo.v1.ResourceProfile
+	24, // 0: flinkgo.v1.RegisterTaskExecutorRequest.hardware:type_name -> flinkgo.v1.HardwareDescription
+	25, // 1: flinkgo.v1.RegisterTaskExecutorRequest.slot_profile:type_name -> flinkgo.v1.ResourceProfile
+	26, // 2: flinkgo.v1.RegisterTaskExecutorRequest.drain:type_name -> flinkgo.v1.DrainState
+	27, // 3: flinkgo.v1.SendSlotReportRequest.report:type_name -> flinkgo.v1.SlotReport
+	25, // 4: flinkgo.v1.ResourceRequirement.profile:type_name -> flinkgo.v1.ResourceProfile
 	6,  // 5: flinkgo.v1.DeclareRequiredResourcesRequest.requirements:type_name -> flinkgo.v1.ResourceRequirement
 	9,  // 6: flinkgo.v1.DeclareRequiredResourcesResponse.resources:type_name -> flinkgo.v1.ClusterResources
-	27, // 7: flinkgo.v1.NotifySlotAvailableRequest.slot:type_name -> flinkgo.v1.SlotID
-	9,  // 8: flinkgo.v1.HeartbeatFromJobMasterResponse.resources:type_name -> flinkgo.v1.ClusterResources
-	22, // 9: flinkgo.v1.RequestTaskManagersResponse.task_managers:type_name -> flinkgo.v1.TaskManagerInfo
-	24, // 10: flinkgo.v1.TaskManagerInfo.slot_profile:type_name -> flinkgo.v1.ResourceProfile
-	23, // 11: flinkgo.v1.TaskManagerInfo.hardware:type_name -> flinkgo.v1.HardwareDescription
-	28, // 12: flinkgo.v1.TaskManagerInfo.slots:type_name -> flinkgo.v1.SlotStatus
-	0,  // 13: flinkgo.v1.ResourceManager.RegisterTaskExecutor:input_type -> flinkgo.v1.RegisterTaskExecutorRequest
-	2,  // 14: flinkgo.v1.ResourceManager.SendSlotReport:input_type -> flinkgo.v1.SendSlotReportRequest
-	4,  // 15: flinkgo.v1.ResourceManager.RegisterJobMaster:input_type -> flinkgo.v1.RegisterJobMasterRequest
-	7,  // 16: flinkgo.v1.ResourceManager.DeclareRequiredResources:input_type -> flinkgo.v1.DeclareRequiredResourcesRequest
-	10, // 17: flinkgo.v1.ResourceManager.NotifySlotAvailable:input_type -> flinkgo.v1.NotifySlotAvailableRequest
-	12, // 18: flinkgo.v1.ResourceManager.DisconnectTaskExecutor:input_type -> flinkgo.v1.DisconnectTaskExecutorRequest
-	14, // 19: flinkgo.v1.ResourceManager.DisconnectJobMaster:input_type -> flinkgo.v1.DisconnectJobMasterRequest
-	16, // 20: flinkgo.v1.ResourceManager.HeartbeatFromJobMaster:input_type -> flinkgo.v1.HeartbeatFromJobMasterRequest
-	20, // 21: flinkgo.v1.ResourceManager.RequestTaskManagers:input_type -> flinkgo.v1.RequestTaskManagersRequest
-	18, // 22: flinkgo.v1.ResourceManager.DrainTaskManager:input_type -> flinkgo.v1.DrainTaskManagerRequest
-	1,  // 23: flinkgo.v1.ResourceManager.RegisterTaskExecutor:output_type -> flinkgo.v1.RegisterTaskExecutorResponse
-	3,  // 24: flinkgo.v1.ResourceManager.SendSlotReport:output_type -> flinkgo.v1.SendSlotReportResponse
-	5,  // 25: flinkgo.v1.ResourceManager.RegisterJobMaster:output_type -> flinkgo.v1.RegisterJobMasterResponse
-	8,  // 26: flinkgo.v1.ResourceManager.DeclareRequiredResources:output_type -> flinkgo.v1.DeclareRequiredResourcesResponse
-	11, // 27: flinkgo.v1.ResourceManager.NotifySlotAvailable:output_type -> flinkgo.v1.NotifySlotAvailableResponse
-	13, // 28: flinkgo.v1.ResourceManager.DisconnectTaskExecutor:output_type -> flinkgo.v1.DisconnectTaskExecutorResponse
-	15, // 29: flinkgo.v1.ResourceManager.DisconnectJobMaster:output_type -> flinkgo.v1.DisconnectJobMasterResponse
-	17, // 30: flinkgo.v1.ResourceManager.HeartbeatFromJobMaster:output_type -> flinkgo.v1.HeartbeatFromJobMasterResponse
-	21, // 31: flinkgo.v1.ResourceManager.RequestTaskManagers:output_type -> flinkgo.v1.RequestTaskManagersResponse
-	19, // 32: flinkgo.v1.ResourceManager.DrainTaskManager:output_type -> flinkgo.v1.DrainTaskManagerResponse
-	23, // [23:33] is the sub-list for method output_type
-	13, // [13:23] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	28, // 7: flinkgo.v1.NotifySlotAvailableRequest.slot:type_name -> flinkgo.v1.SlotID
+	18, // 8: flinkgo.v1.HeartbeatFromJobMasterRequest.failure:type_name -> flinkgo.v1.TaskManagerFailure
+	9,  // 9: flinkgo.v1.HeartbeatFromJobMasterResponse.resources:type_name -> flinkgo.v1.ClusterResources
+	23, // 10: flinkgo.v1.RequestTaskManagersResponse.task_managers:type_name -> flinkgo.v1.TaskManagerInfo
+	25, // 11: flinkgo.v1.TaskManagerInfo.slot_profile:type_name -> flinkgo.v1.ResourceProfile
+	24, // 12: flinkgo.v1.TaskManagerInfo.hardware:type_name -> flinkgo.v1.HardwareDescription
+	29, // 13: flinkgo.v1.TaskManagerInfo.slots:type_name -> flinkgo.v1.SlotStatus
+	0,  // 14: flinkgo.v1.ResourceManager.RegisterTaskExecutor:input_type -> flinkgo.v1.RegisterTaskExecutorRequest
+	2,  // 15: flinkgo.v1.ResourceManager.SendSlotReport:input_type -> flinkgo.v1.SendSlotReportRequest
+	4,  // 16: flinkgo.v1.ResourceManager.RegisterJobMaster:input_type -> flinkgo.v1.RegisterJobMasterRequest
+	7,  // 17: flinkgo.v1.ResourceManager.DeclareRequiredResources:input_type -> flinkgo.v1.DeclareRequiredResourcesRequest
+	10, // 18: flinkgo.v1.ResourceManager.NotifySlotAvailable:input_type -> flinkgo.v1.NotifySlotAvailableRequest
+	12, // 19: flinkgo.v1.ResourceManager.DisconnectTaskExecutor:input_type -> flinkgo.v1.DisconnectTaskExecutorRequest
+	14, // 20: flinkgo.v1.ResourceManager.DisconnectJobMaster:input_type -> flinkgo.v1.DisconnectJobMasterRequest
+	16, // 21: flinkgo.v1.ResourceManager.HeartbeatFromJobMaster:input_type -> flinkgo.v1.HeartbeatFromJobMasterRequest
+	21, // 22: flinkgo.v1.ResourceManager.RequestTaskManagers:input_type -> flinkgo.v1.RequestTaskManagersRequest
+	19, // 23: flinkgo.v1.ResourceManager.DrainTaskManager:input_type -> flinkgo.v1.DrainTaskManagerRequest
+	1,  // 24: flinkgo.v1.ResourceManager.RegisterTaskExecutor:output_type -> flinkgo.v1.RegisterTaskExecutorResponse
+	3,  // 25: flinkgo.v1.ResourceManager.SendSlotReport:output_type -> flinkgo.v1.SendSlotReportResponse
+	5,  // 26: flinkgo.v1.ResourceManager.RegisterJobMaster:output_type -> flinkgo.v1.RegisterJobMasterResponse
+	8,  // 27: flinkgo.v1.ResourceManager.DeclareRequiredResources:output_type -> flinkgo.v1.DeclareRequiredResourcesResponse
+	11, // 28: flinkgo.v1.ResourceManager.NotifySlotAvailable:output_type -> flinkgo.v1.NotifySlotAvailableResponse
+	13, // 29: flinkgo.v1.ResourceManager.DisconnectTaskExecutor:output_type -> flinkgo.v1.DisconnectTaskExecutorResponse
+	15, // 30: flinkgo.v1.ResourceManager.DisconnectJobMaster:output_type -> flinkgo.v1.DisconnectJobMasterResponse
+	17, // 31: flinkgo.v1.ResourceManager.HeartbeatFromJobMaster:output_type -> flinkgo.v1.HeartbeatFromJobMasterResponse
+	22, // 32: flinkgo.v1.ResourceManager.RequestTaskManagers:output_type -> flinkgo.v1.RequestTaskManagersResponse
+	20, // 33: flinkgo.v1.ResourceManager.DrainTaskManager:output_type -> flinkgo.v1.DrainTaskManagerResponse
+	24, // [24:34] is the sub-list for method output_type
+	14, // [14:24] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_rpc_proto_resourcemanager_proto_init() }
@@ -1613,7 +1748,7 @@ func file_rpc_proto_resourcemanager_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rpc_proto_resourcemanager_proto_rawDesc), len(file_rpc_proto_resourcemanager_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

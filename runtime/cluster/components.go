@@ -140,7 +140,7 @@ func startControl(c *conf.Config, log *slog.Logger, service rpc.Service, d drive
 		}
 		job = resolveJobPaths(job)
 		cfg := jobMasterConfig(forJob, log, service, rm.Address(), job)
-		cfg.Storage, cfg.Driver = o.storage, rm
+		cfg.Storage, cfg.Driver, cfg.OnDemand = o.storage, rm, onDemand
 		if !job.Config.Staged() {
 			a := adaptivityOf(forJob, onDemand)
 			cfg.SlotRequestTimeout, cfg.Adaptive = slotPatience(forJob, a), a.Enabled

@@ -61,6 +61,9 @@ type conditionObserver struct {
 
 func (o conditionObserver) Observe(c scheduler.Condition) {
 	o.d.endpoint.Run(func() {
+		if c.Crashes > o.r.adaptation.condition.Crashes {
+			o.d.adaptation.core.Crashed(time.Now(), o.r.id)
+		}
 		o.r.adaptation.condition = c
 		if o.r.changes.Observe(time.Now(), c.Steady) {
 			o.d.storeChanges(o.r)

@@ -141,6 +141,7 @@ func (g *gateway) UpdateTaskExecutionState(ctx context.Context, in *pb.UpdateTas
 			if u.State == core.ExecutionFailed {
 				u.Cause = failureFromProto(s.GetCause(), s.GetAtMillis())
 				u.Lost, u.WorkerExited = lossFromProto(s.GetCause().GetLost()), s.GetCause().GetWorkerExited()
+				m.taskFailed(tm.id, u.Attempt, s.GetCause())
 			}
 			u.Result = resultFromProto(s.GetResult())
 			updates = append(updates, u)
@@ -197,6 +198,7 @@ func (g *gateway) ReportCheckpoints(ctx context.Context, in *pb.ReportCheckpoint
 
 func (m *JobMaster) reportCheckpoints(in *pb.ReportCheckpointsRequest) error {
 	for _, r := range in.GetReports() {
+		m.checkpointDeclined(core.ResourceID(in.GetResourceId()), r)
 		if err := m.checkpoints.report(r); err != nil {
 			return err
 		}

@@ -68,6 +68,7 @@ type JobMaster struct {
 	awaited     map[string]chan struct{} // by trigger ID, closed when that request is done
 
 	savepoints stagedSavepoints
+	failures   failures
 	condition  scheduler.Condition // as last reported
 	shown      *graph.JobGraph     // see Show; nil: cfg.Job
 
@@ -107,6 +108,7 @@ func newJobMaster(cfg config, l legacy) (*JobMaster, error) {
 		RestoreAtOnce: cfg.RestoreAtOnce, Restores: job.Restore.Path != "" || l.seat.Origin != move.Submitted,
 		Ran: !l.seat.Tried && l.seat.RanBefore, Transactions: transactionNames,
 		Inherits: l.seat.Origin != move.Submitted, Placement: l.planned, Balance: cfg.Balance,
+		OnDemand: cfg.OnDemand,
 	}, time.Now())
 	if err != nil {
 		return nil, fmt.Errorf("new job master: %w", err)

@@ -132,6 +132,7 @@ func (r *resourceManager) send() {
 	r.declaring, r.changed = true, false
 	in := &pb.DeclareRequiredResourcesRequest{
 		JobId: m.cfg.Job.ID.Bytes(), JobMasterToken: m.token.Bytes(), SubtasksPerSlot: m.exec.SubtasksPerSlot(),
+		LeastSlots: int32(m.exec.LeastSlots()),
 	}
 	for _, q := range r.required {
 		in.Requirements = append(in.Requirements, &pb.ResourceRequirement{

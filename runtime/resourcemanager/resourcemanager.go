@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/blocklist"
 	"github.com/flink-go/flink-go/internal/sys/clip"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
@@ -55,6 +56,7 @@ type ResourceManager struct {
 	jobs         map[core.JobID]*jobMaster
 	jobMonitor   *rpc.Monitor[core.JobID]
 	workers      map[core.ResourceID]bool // workers that the driver runs and that were not released
+	blocking     blocking
 	stopTick     func()
 	version      int // of the manager, when a change was last announced
 	shuttingDown bool
@@ -106,6 +108,7 @@ func New(cfg Config) (*ResourceManager, error) {
 		refusals: make(map[core.ResourceID]string),
 		jobs:     make(map[core.JobID]*jobMaster),
 		workers:  make(map[core.ResourceID]bool),
+		blocking: blocking{list: blocklist.New(), stopTick: func() {}},
 		stopTick: func() {},
 		changed:  make(chan struct{}, 1),
 	}
@@ -153,6 +156,7 @@ func (rm *ResourceManager) stop() {
 		rm.shuttingDown = true
 		rm.tmMonitor.Stop()
 		rm.jobMonitor.Stop()
+		rm.blocking.stopTick()
 		rm.stopTick()
 		return struct{}{}, nil
 	})
@@ -253,6 +257,7 @@ func (rm *ResourceManager) RegisterTaskExecutor(ctx context.Context, in *pb.Regi
 		again := rm.tms[id] != nil
 		delete(rm.gone, id)
 		delete(rm.refusals, id)
+		rm.forgetFailures(id)
 		rm.tms[id] = tm
 		rm.tmMonitor.Watch(id, rm.heartbeat(tm))
 		rm.tmMonitor.WatchConnection(id, rm.cfg.Service, in.GetRpcAddress())
@@ -427,6 +432,7 @@ func (rm *ResourceManager) dropTaskManager(id core.ResourceID, cause string, not
 func (rm *ResourceManager) forgetTaskManager(id core.ResourceID) {
 	delete(rm.tms, id)
 	delete(rm.refusals, id)
+	rm.forgetFailures(id)
 	rm.tmMonitor.Forget(id)
 }
 
@@ -508,6 +514,7 @@ func (rm *ResourceManager) DeclareRequiredResources(ctx context.Context, in *pb.
 		}
 		rm.jobMonitor.Heard(id)
 		rm.log.Info("job requires slots", "job", id, "slots", total)
+		rm.manager.SetLeast(id, max(0, int(in.GetLeastSlots())))
 		rm.manager.Weigh(time.Now(), id, in.GetSubtasksPerSlot())
 		rm.apply(rm.manager.Require(time.Now(), id, required))
 		return &pb.DeclareRequiredResourcesResponse{Resources: rm.resources(job)}, nil
@@ -559,7 +566,11 @@ func (rm *ResourceManager) HeartbeatFromJobMaster(ctx context.Context, in *pb.He
 			return nil, core.E("heartbeat", core.NotFound, id.String(), errors.New("its JobMaster is not registered"))
 		}
 		rm.jobMonitor.Heard(id)
-		return &pb.HeartbeatFromJobMasterResponse{Resources: rm.resources(job)}, nil
+		out := &pb.HeartbeatFromJobMasterResponse{Resources: rm.resources(job)}
+		if in.GetFailure() != nil {
+			out.Leave, out.Stranded = rm.jobFailed(id, in.GetFailure())
+		}
+		return out, nil
 	})
 }
 
@@ -614,6 +625,10 @@ func (rm *ResourceManager) describe(tm *taskManager) *pb.TaskManagerInfo {
 		SlotFailure:    rm.refusals[tm.id],
 		Outdated:       rm.outdated(tm),
 		Draining:       rm.manager.Drains(tm.id),
+	}
+	block, blocked := rm.blocking.blocked[tm.id]
+	if blocked {
+		info.BlockedReason, info.BlockedUntilMillis = block.Reason, block.Until.UnixMilli()
 	}
 	for _, s := range rm.manager.SlotsOf(tm.id) {
 		status := &pb.SlotStatus{

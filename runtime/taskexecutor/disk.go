@@ -1,6 +1,7 @@
 package taskexecutor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -22,15 +23,16 @@ type Disks struct {
 }
 
 // writeProbe ignores errors: a disk that returns an error does not hang, and the tasks that need it report the cause.
-// It does not sync, which can take long on a disk that is only busy.
-func writeProbe(dir string) {
+func writeProbe(dir string) { _ = tryWrite(dir) }
+
+// tryWrite writes and removes a file. It does not sync, which can take long on a disk that is only busy.
+func tryWrite(dir string) error {
 	f, err := os.CreateTemp(dir, ".disk-probe-")
 	if err != nil {
-		return
+		return err
 	}
-	_, _ = f.WriteString("probe")
-	_ = f.Close()
-	_ = os.Remove(f.Name())
+	_, err = f.WriteString("probe")
+	return cmp.Or(err, f.Close(), os.Remove(f.Name()))
 }
 
 // hang is a probe that has not returned in time.

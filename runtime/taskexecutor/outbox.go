@@ -92,7 +92,7 @@ func (t *TaskExecutor) flush(j *job) {
 	batch := j.out.batch()
 	j.out.sending = true
 	call(t, j, func(ctx context.Context, master rpc.JobMasterGateway) (struct{}, error) {
-		return struct{}{}, t.send(ctx, master, batch)
+		return struct{}{}, t.send(ctx, master, t.cfg.Disks.withHostFault(ctx, j.id, batch))
 	}, func(_ struct{}, err error) {
 		j.out.sending = false
 		if core.KindOf(err) == core.TooLarge && batch[0].state == nil { // a retry would fail in the same way

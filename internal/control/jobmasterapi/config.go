@@ -52,6 +52,8 @@ type Config struct {
 	Failover string
 	// Balance is taskmanager.load-balance.mode.
 	Balance slots.Rule
+	// OnDemand says that the cluster starts TaskManagers, and releases idle ones.
+	OnDemand bool
 
 	Adaptive bool // the job runs with the slots that there are; it affects only messages
 

@@ -148,7 +148,7 @@ func (c *child) runProcess() *pb.ErrorInfo {
 	const op = "start worker of job"
 	id := c.spec.Job.String()
 	if c.socketErr != nil {
-		return errorInfo(core.E(op, core.Internal, id, c.socketErr))
+		return startFailure(core.E(op, core.Internal, id, c.socketErr))
 	}
 	var job graph.JobGraph
 	if err := json.Unmarshal(c.spec.Graph, &job); err != nil {
@@ -159,11 +159,12 @@ func (c *child) runProcess() *pb.ErrorInfo {
 	}
 	path, err := c.l.cfg.Fetch(c.ctx, c.spec.Blobs, job.Program.Blob)
 	if err != nil {
-		return errorInfo(core.E(op, core.KindOf(err), id, fmt.Errorf("fetching the program %s: %w", job.Program.Blob, err)))
+		err = fmt.Errorf("fetching the program %s: %w", job.Program.Blob, err)
+		return startFailure(core.E(op, core.KindOf(err), id, err))
 	}
 	dir := filepath.Join(c.l.cfg.Dir, c.name)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return errorInfo(core.E(op, core.Internal, id, err))
+		return startFailure(core.E(op, core.Internal, id, err))
 	}
 	defer func() {
 		if err := os.RemoveAll(dir); err != nil {
@@ -172,7 +173,7 @@ func (c *child) runProcess() *pb.ErrorInfo {
 	}()
 	cause, err := c.exec(&job, path, dir)
 	if err != nil {
-		return errorInfo(core.E(op, core.Internal, id, err))
+		return startFailure(core.E(op, core.Internal, id, err))
 	}
 	return cause
 }

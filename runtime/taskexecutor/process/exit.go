@@ -53,6 +53,20 @@ func exitCause(job core.JobID, e exit) *pb.ErrorInfo {
 	return info
 }
 
+// startFailure explains why a worker could not be started. No code of the job has run, so an exhausted or broken
+// resource is the machine's fault. Other errors, such as a program in a wrong format, may be the job's.
+func startFailure(err error) *pb.ErrorInfo {
+	info := errorInfo(err)
+	errno, _ := errors.AsType[syscall.Errno](err)
+	switch errno {
+	case syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM,
+		syscall.EAGAIN, syscall.EACCES:
+		info.HostFault = "it cannot start a worker: " + errno.Error()
+	default:
+	}
+	return info
+}
+
 // killedBy returns the signal that ended a process, 0 if it was none.
 func killedBy(state *os.ProcessState) syscall.Signal {
 	if state != nil {
