@@ -103,6 +103,8 @@ func taskManagerView(tm *pb.TaskManagerInfo) rest.TaskManager {
 		MemoryConfiguration: rest.MemoryConfiguration{TaskHeap: tm.GetMemoryBytes(),
 			TotalFlinkMemory: tm.GetMemoryBytes(), TotalProcessMemory: tm.GetMemoryBytes()},
 		Draining: tm.GetDraining(), Drained: drained(tm),
+		Blocked: tm.GetBlockedReason() != "", BlockedReason: tm.GetBlockedReason(),
+		BlockedUntil: tm.GetBlockedUntilMillis(),
 	}
 }
 

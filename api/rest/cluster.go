@@ -31,6 +31,10 @@ type TaskManager struct {
 	// Draining and Drained are as in Drain. A draining TaskManager has no FreeSlots, because no job can get them.
 	Draining bool `json:"draining,omitempty"`
 	Drained  bool `json:"drained,omitempty"`
+	// A Blocked TaskManager is used only as a last resort, until BlockedUntil in ms since 1970.
+	Blocked       bool   `json:"blocked,omitempty"`
+	BlockedReason string `json:"blockedReason,omitempty"`
+	BlockedUntil  int64  `json:"blockedUntil,omitempty"`
 }
 
 // Resource is an amount of cores and memory; memory in MiB.

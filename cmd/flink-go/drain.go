@@ -223,17 +223,20 @@ func (a *app) listTaskManagers(ctx context.Context, asJSON bool) error {
 	for _, tm := range all {
 		address, _, _ := strings.Cut(tm.Path, "/")
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\n",
-			printable(string(tm.ID)), printable(address), tm.Slots, tm.FreeSlots, drainState(&tm))
+			printable(string(tm.ID)), printable(address), tm.Slots, tm.FreeSlots, taskManagerState(&tm))
 	}
 	return w.Flush()
 }
 
-func drainState(tm *rest.TaskManager) string {
+func taskManagerState(tm *rest.TaskManager) string {
 	switch {
 	case tm.Drained:
 		return "drained"
 	case tm.Draining:
 		return "draining"
+	case tm.Blocked:
+		until := time.UnixMilli(tm.BlockedUntil).Format(time.TimeOnly)
+		return "blocked until " + until + ": " + printable(tm.BlockedReason)
 	}
 	return "active"
 }

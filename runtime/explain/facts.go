@@ -31,7 +31,11 @@ type Facts struct {
 	FailedCheckpoints   int
 	CheckpointDirectory string
 	Outages             []Outage
+	BlockedTaskManagers []BlockedTaskManager
 }
+
+// BlockedTaskManager is a TaskManager that jobs use only as a last resort.
+type BlockedTaskManager struct{ ID, Reason string }
 
 // Vertex is one vertex with its subtasks.
 type Vertex struct {

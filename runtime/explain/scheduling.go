@@ -19,9 +19,21 @@ func missingSlots(f *Facts) string {
 	return fmt.Sprintf("The job waits for %s: start more TaskManagers, or lower its parallelism.", f.Waiting)
 }
 
-// withScheduling adds what the scheduler waits for. It comes last, because it does not change the job's health.
+// withScheduling adds the blocked TaskManagers, and what the scheduler waits for. They come last, because they do not
+// change the job's health.
 func withScheduling(f *Facts, all []Finding) []Finding {
-	if f.Scheduling == "" || f.Status.Terminal() {
+	const mostBlocked = 5
+	if f.Status.Terminal() {
+		return all
+	}
+	for _, tm := range f.BlockedTaskManagers[:min(len(f.BlockedTaskManagers), mostBlocked)] {
+		all = append(all, Finding{
+			Cause: Scheduling, Vertex: -1, Subtask: -1,
+			Metric: "blocked TaskManagers", Value: float64(len(f.BlockedTaskManagers)),
+			Sentence: fmt.Sprintf("TaskManager %s is blocked, because %s.", tm.ID, firstLine(tm.Reason)),
+		})
+	}
+	if f.Scheduling == "" {
 		return all
 	}
 	return append(all, Finding{

@@ -20,6 +20,7 @@ func (m *Monitor) Facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.
 	f := &explain.Facts{Now: m.cfg.Now().UnixMilli(), Status: j.Status, Since: j.Timestamps[j.Status], Waiting: j.Waiting, Restarts: j.Restarts}
 	defer m.storageFacts(ctx, j, f)
 	f.SlotFailure, f.Scheduling, f.Adaptive = j.SlotProblem != "", j.Scheduling, j.Adaptive
+	cores := m.taskManagerFacts(ctx, f)
 	if j.Failure != nil {
 		f.Failure, f.FailedAt = j.Failure.Message, j.Failure.At
 	}
@@ -34,7 +35,7 @@ func (m *Monitor) Facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.
 	if j.Graph == nil || len(j.Graph.Vertices) != len(j.Vertices) || j.Status != core.JobRunning {
 		return f
 	}
-	all, cores := m.fetcher.current(ctx, j), m.cores(ctx)
+	all := m.fetcher.current(ctx, j)
 	f.Vertices = make([]explain.Vertex, len(j.Vertices))
 	for i := range j.Vertices {
 		g := &j.Graph.Vertices[i]
@@ -79,8 +80,11 @@ func (m *Monitor) Facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.
 	return f
 }
 
-// cores are the processors of each TaskManager.
-func (m *Monitor) cores(ctx context.Context) map[string]int32 {
+// taskManagerFacts adds the blocked TaskManagers to f, and returns the number of cores of each TaskManager.
+func (m *Monitor) taskManagerFacts(ctx context.Context, f *explain.Facts) map[string]int32 {
+	if m.cfg.TaskManagers == nil {
+		return nil
+	}
 	all, err := m.cfg.TaskManagers(ctx)
 	if err != nil {
 		return nil // then the share of the collector is not known
@@ -88,6 +92,10 @@ func (m *Monitor) cores(ctx context.Context) map[string]int32 {
 	cores := map[string]int32{}
 	for _, tm := range all {
 		cores[tm.GetResourceId()] = tm.GetHardware().GetCpuCores()
+		if tm.GetBlockedReason() != "" {
+			blocked := explain.BlockedTaskManager{ID: tm.GetResourceId(), Reason: tm.GetBlockedReason()}
+			f.BlockedTaskManagers = append(f.BlockedTaskManagers, blocked)
+		}
 	}
 	return cores
 }

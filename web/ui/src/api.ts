@@ -312,6 +312,9 @@ export interface TaskManager {
   dataPort: number;
   slotsNumber: number;
   freeSlots: number;
+  blocked?: boolean;
+  blockedReason?: string;
+  blockedUntil?: number;
   draining?: boolean;
   drained?: boolean;
   timeSinceLastHeartbeat: number;

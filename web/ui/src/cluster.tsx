@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import { Outcome, RescaleDialog, type Said, type Say } from "./actions";
 import { serverNow, usePoll, type Change, type JobHealth, type Member, type SubtaskLoad, type TaskManager, type Usage } from "./api";
+import { BlockedBadge, BlockedNotice } from "./blocked";
 import { describe } from "./changes";
 import { DrainBadge, DrainButton, DrainNotice } from "./drain";
 import { bytes, cores, counted, cut, duration, percent } from "./format";
@@ -95,6 +96,7 @@ export function ClusterPage() {
           {shown.map((m) => (
             <section class={m.draining ? "card machine draining" : "card machine"} key={m.id} aria-label={"TaskManager " + m.id}>
               <Head of={m} say={(s) => (rescale(undefined), say(s))} />
+              <BlockedNotice of={m} />
               {m.draining && <DrainNotice of={m} />}
               <div class={dense ? "slots dense" : "slots"}>
                 {m.slots.map((s, i) => matches(m, s) && <SlotView key={`${i} ${s.job}`} of={s} color={colors.get(s.job ?? "")} dense={dense} />)}
@@ -148,7 +150,7 @@ function Head({ of: m, say }: { of: Machine; say: Say }) {
   return (
     <div class="head">
       <div>
-        <h2><a href={"#/taskmanagers/" + encodeURIComponent(m.id)}>{m.id}</a> <DrainBadge of={m} /></h2>
+        <h2><a href={"#/taskmanagers/" + encodeURIComponent(m.id)}>{m.id}</a> <DrainBadge of={m} /> <BlockedBadge of={m} /></h2>
         <span class="soft">{m.freeSlots} of {counted(m.slotsNumber, "slot")} available · heartbeat {duration(Math.max(silence, 0))} ago</span>
       </div>
       <Meter name="CPU cores" used={u ? u["cpu-cores"] + u["workers-cpu-cores"] : undefined} limit={m.hardware.cpuCores} format={cores} />

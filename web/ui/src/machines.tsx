@@ -4,6 +4,7 @@ import { Outcome, type Said } from "./actions";
 import {
   Refused, send, usePoll, type Explanation, type Member, type Registry, type TaskManager, type Usage, type Worker,
 } from "./api";
+import { BlockedBadge, BlockedNotice } from "./blocked";
 import { DrainBadge, DrainButton, DrainNotice } from "./drain";
 import { bytes, cores, count, counted, time } from "./format";
 import { firstOperator } from "./headline";
@@ -63,6 +64,7 @@ export function TaskManagerPage({ id, tab, file }: { id: string; tab: string; fi
       <div class="row headline">
         <h1>TaskManager {id}</h1>
         {seen.value && <DrainBadge of={seen.value} />}
+        {seen.value && <BlockedBadge of={seen.value} />}
         {seen.value && <DrainButton of={seen.value} say={say} />}
       </div>
       {seen.value && (
@@ -71,6 +73,7 @@ export function TaskManagerPage({ id, tab, file }: { id: string; tab: string; fi
         </p>
       )}
       <Outcome of={said} say={say} />
+      {seen.value && <BlockedNotice of={seen.value} />}
       {seen.value?.draining && <DrainNotice of={seen.value} />}
       <Problem of={seen.error} />
       <nav class="tabs" aria-label="TaskManager">
