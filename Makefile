@@ -122,7 +122,7 @@ race-compile: $(TOOLS)/sample
 
 # Build flags for a Go runtime whose scheduling repeats with the seed.
 SEEDED   = $$(go run ./internal/testkit/simtest/seeded)
-SCENARIOS = TestSeeds|TestExactlyOnce|TestRefillsAndRollouts
+SCENARIOS = TestSeeds|TestExactlyOnce|TestRefillsAndRollouts|TestLastingFaults|TestAdaptiveIsNoWorseThanFixed
 SIMULATE = $(CURDIR)/.cache/sim.test -test.v -test.timeout 2h -test.run '^($(SCENARIOS))$$'
 
 sim: ## Simulated clusters with 10,000 seeds, in two processes (SEEDS=n from FIRST, SEED=n for one)

@@ -222,6 +222,9 @@ func (c *cluster) addTaskManager() error {
 		settings = c.plan.Program.Settings
 		listen = func() net.Listener { return c.wires.listen(name) }
 		run = c.inProcess(name)
+		if c.plan.Program.Afflict != nil {
+			run = c.plan.Program.Afflict(name, c.inProcess(name))
+		}
 		if c.crash != nil {
 			run = &processes{c, name}
 		}

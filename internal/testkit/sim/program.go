@@ -33,6 +33,8 @@ type Program struct {
 	// Linger is the chance in percent that a TaskManager that is killed is only cut off: its tasks go on for a while, and their
 	// connections to others stay.
 	Linger int
+	// Afflict gives the workers of a TaskManager faults that last. It may be nil.
+	Afflict func(taskManager string, workers *taskexecutor.InProcess) taskexecutor.Workers
 }
 
 // Where simulated jobs keep their checkpoints and savepoints.
