@@ -34,9 +34,11 @@ func TestSickTaskManagerIsAvoided(t *testing.T) {
 			o.JobManagers = 1
 			o.Settings = append(o.Settings, "heartbeat.timeout="+timeout, "restart-strategy.type=exponential-delay")
 			r := startOn(t, o)
-			began := time.Now()
+			began, before := time.Now(), r.m.Restarts(t.Context(), r.job)
 			c.sicken(r)
-			r.await("restart", func(ctx context.Context) (bool, error) { return r.m.Restarts(ctx, r.job) > 0, nil })
+			r.await("restart", func(ctx context.Context) (bool, error) {
+				return r.m.Restarts(ctx, r.job) > max(before, 0), nil
+			})
 			restarted := time.Since(began)
 			r.progress()
 			t.Logf("heartbeat timeout %s: restarted after %.1f s, committed again after %.1f s",
