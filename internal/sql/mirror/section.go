@@ -136,10 +136,8 @@ var harmless = map[string][]string{
 		"connection.pool.size", "debezium.max.batch.size", "debezium.max.queue.size*", "debezium.poll.interval.ms",
 		"debezium.snapshot.locking.mode", "include-comments.enabled", "table-id.include-database=false",
 	},
-	"source of postgres": {"heartbeat.interval", "server-time-zone"},
-	"sink of iceberg":    {"sink.compaction.*", "job.id.prefix"},
-	"sink of kafka": {
-		"sink.delivery-guarantee=at-least-once", "sink.delivery-guarantee=none",
+	"sink": {
+		"sink.compaction.*", "job.id.prefix", "sink.delivery-guarantee=at-least-once", "sink.delivery-guarantee=none",
 		"sink.add-tableId-to-header-enabled=false", "debezium-json.include-schema.enabled=false",
 	},
 }
@@ -149,7 +147,7 @@ var enumerations = []string{"scan.startup.mode", "key.format", "value.format", "
 
 // normalize removes the harmless options, and puts enumerations into lower case.
 func (s *section) normalize() (warnings []string) {
-	patterns := slices.Concat(harmless[s.name], harmless[s.name+" of "+strings.ToLower(s.options["type"])])
+	patterns := harmless[s.name]
 	for _, key := range slices.Sorted(maps.Keys(s.options)) {
 		value := strings.ToLower(s.options[key])
 		matches := func(pattern string) bool {

@@ -21,6 +21,7 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		fromMySQL + strings.Replace(toIceberg, "rest", "hive #", 1):              "REST",
 		both + "  catalog.properties.unknown: 1 #":                               "unknown",
 		both + "  table.properties.unknown: 1 #":                                 "unknown",
+		fromMySQL + "sink:\n  type: kafka\n  topic: t #":                         "option topic",
 		both + "  partition.key: id #":                                           "partition.key",
 		both + "  sink.commit-interval: soon #":                                  "soon",
 		both + "  include.schema.changes: #\n  - add.index":                      "add.index",

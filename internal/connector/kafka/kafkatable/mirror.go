@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/internal/connector/shared/mirrortable"
+	"github.com/flink-go/flink-go/internal/sql/connect/option"
 )
 
 func init() { mirrortable.Targets["kafka"] = newMirrorTarget }
@@ -22,7 +23,7 @@ func (t *topic) Layout(ctx context.Context) (partitions int, expires bool, _ err
 func newMirrorTarget(options map[string]string) (*mirrortable.Target, error) {
 	const sessions, servers = 64, "properties.bootstrap.servers"
 	if _, ok := options["topic"]; ok {
-		return nil, errors.New("a mirror does not support the option topic, because each table needs its own: " +
+		return nil, option.Errorf("topic", "a mirror does not support the option topic, because each table needs its own: "+
 			"name them with route")
 	}
 	table := func(name, key []string, properties map[string]string) (map[string]string, error) {

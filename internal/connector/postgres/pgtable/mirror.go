@@ -32,6 +32,13 @@ type mirrored struct {
 }
 
 func newMirrored(t *connect.Table, database string) (mirrortable.Source, error) {
+	var unused []string
+	for _, key := range []string{"heartbeat.interval", "server-time-zone"} {
+		if t.Options[key] != "" {
+			unused = append(unused, key+" has no effect on a mirror of PostgreSQL")
+		}
+		delete(t.Options, key)
+	}
 	err := mirrortable.Only(t.Options, mirrortable.SourceKeys("slot.name", "decoding.plugin.name", "connection.pool.size",
 		"scan.lsn-commit.*", "debezium.publication.name", "debezium.publication.autocreate.mode", "debezium.slot.failover",
 		"debezium.database.*")...)
@@ -51,7 +58,7 @@ func newMirrored(t *connect.Table, database string) (mirrortable.Source, error) 
 		return nil, err
 	}
 	c, err := connect.Open(t)
-	return &mirrored{c.(*cdc), warnings}, err
+	return &mirrored{c.(*cdc), append(warnings, unused...)}, err
 }
 
 func (m *mirrored) Namespace() string  { return m.table.settings["dbname"] }
