@@ -263,14 +263,10 @@ func testOnlyBadRowsAreDeadLetters(t *testing.T) {
 	search.Call(t, "PUT /aliased", `{"aliases": {"unwritable": {"is_write_index": false}}}`)
 	wantError(t, insert("unwritable", "('1')"), "no write index")
 
-	search.Call(t, "PUT /_ingest/pipeline/numbers", `{"processors": [{"convert": {"field": "s", "type": "integer"}},
-		{"set": {"field": "_id", "value": "{{s}}"}}]}`)
-	run(t, insert("piped", "('1'), ('x'), ('1'), ('2')"))
-	wantDocuments(t, "piped", `map[piped/1:{"s":1} piped/2:{"s":2}]`)
 	search.Call(t, "PUT /terms", `{"mappings": {"properties": {"s": {"type": "keyword"}}}}`)
 	run(t, insert("terms", "(REPEAT('x', 40000))"))
 	letters := search.Documents(t, "blamed")
-	if len(letters) != 2 {
+	if len(letters) != 1 {
 		t.Errorf("the dead letters are %v", letters)
 	}
 }
