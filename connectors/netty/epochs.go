@@ -162,7 +162,8 @@ func (h *NettyServerHandler) gatherMarks() {
 // readInEpochs lets the JobMaster decide how far the source reads. No client runs yet.
 func (s *NettySource[T]) readInEpochs(d epochDecoder) {
 	in := s.in
-	if in.port = epoch.PortOf(s.ctx.Context()); in.port == nil {
+	in.port = epoch.PortOf(function.Services(s.ctx))
+	if in.port == nil {
 		return
 	}
 	in.hello.Epochs, in.onBarrier = true, nil

@@ -847,7 +847,6 @@ func (k *simTask) Fail(err error) {
 func (k *simTask) SendEvent(op core.OperatorID, payload []byte) { k.job.event(k, op, payload) }
 func (k *simTask) OnIdle(fn func())                             { k.idlers = append(k.idlers, fn) }
 func (k *simTask) Throttle(full func() bool)                    { k.full = append(k.full, full) }
-func (k *simTask) FlowControl() flowcontrol.Task                { return k }
 func (k *simTask) PauseSources(full func() bool)                { k.Throttle(full) }
 func (k *simTask) OnSettleRequest(fn func())                    { k.settle = append(k.settle, fn) }
 func (k *simTask) RequestCheckpoint(int64)                      { k.Run(func() { k.requested = true }) }
@@ -898,6 +897,7 @@ func (k *simTask) run(from *simCheckpoint, unsettled int64, attempt int) bool {
 				Attempt: core.ExecutionAttemptID{Attempt: attempt}, Log: k.job.logger(), Task: k, Checkpointing: true,
 				Pipelines: &operator.Pipelines{Registry: k.job.topics(), Listen: k.job.listen, Dial: k.job.dial},
 			}
+			ctx.Services.Flow = k
 			settings := map[string]string{"nettyconnector.registerserver.lease": "2s"}
 			if k.job.tight {
 				settings["nettyconnector.buffer.memory"], settings["nettyconnector.buffer.disk"] = "1000", "0"

@@ -14,6 +14,7 @@ import (
 	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/control/epoch"
+	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/sys/memory"
 	"github.com/flink-go/flink-go/internal/transport/frame"
 	"github.com/flink-go/flink-go/internal/transport/topicwire"
@@ -184,7 +185,7 @@ func (s *NettySink[T]) Open(ctx *stream.RuntimeContext) (err error) {
 	}
 	var epochs *epoch.Port
 	if s.epochs != nil {
-		epochs = epoch.PortOf(ctx.Context())
+		epochs = epoch.PortOf(function.Services(ctx))
 	}
 	s.server = newServer(ctx.Context(), serverConfig{
 		topic: s.topic, job: ctx.JobID(), subtask: ctx.SubtaskIndex(), parallelism: ctx.Parallelism(), generation: generation, groups: ctx.MaxParallelism(), delivery: s.delivery,

@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/engine/records"
 	"github.com/flink-go/flink-go/internal/engine/refill"
+	"github.com/flink-go/flink-go/internal/engine/services"
 	"github.com/flink-go/flink-go/internal/engine/spill"
 	"github.com/flink-go/flink-go/internal/sys/clip"
 )
@@ -132,6 +133,9 @@ type Context struct {
 	Params         map[string]string // global job parameters
 	Log            *slog.Logger
 	Task           Task
+
+	// Services are what the task offers beyond its methods. They are for this module's operators.
+	Services services.Set
 
 	// Index is the operator's position in its chain. An operator stores it in *Active before it calls user code, so
 	// that the task can name the operator in which a panic began. A deferred call per record would cost more than the

@@ -24,8 +24,7 @@
 //	refill         what sources and sinks need to know in the refill of a SQL job
 //	overtake       lets outputs send without credits while a barrier waits
 //	heapguard      holds the tasks of a worker that is over its memory, and names the largest holder
-//	activity       tells whether a task has changed since its last checkpoint
-//	completion     reports a completed checkpoint also while the task is blocked
+//	services       what a task offers its operators beyond the methods of operator.Task
 //	flowcontrol    pauses sources while a sink waits for a checkpoint
 //	flush          has the sources of a job read all input that is committed now
 package engine

@@ -7,9 +7,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
-	"github.com/flink-go/flink-go/internal/engine/activity"
 	"github.com/flink-go/flink-go/internal/engine/chain"
-	"github.com/flink-go/flink-go/internal/engine/completion"
 	"github.com/flink-go/flink-go/internal/engine/drops"
 	"github.com/flink-go/flink-go/internal/engine/state"
 	"github.com/flink-go/flink-go/internal/sys/memory"
@@ -260,8 +258,8 @@ func (t *Task) addWriters() ([]chain.Writer, error) {
 func (t *Task) operatorContext(i int) *operator.Context {
 	ctx := t.wiring().Context(i)
 	ctx.Attempt, ctx.Log = t.cfg.Attempt, t.accumulators.warnings.Logger(t.log, ctx.Name, ctx.UID)
-	services := completion.With(drops.WithLog(t.contextOf(i), ctx.Log), &t.completions)
-	ctx.Task = handle{t, i, activity.With(services, handle{t: t, index: i})}
+	h := handle{t, i, drops.WithLog(t.contextOf(i), ctx.Log)}
+	ctx.Task, ctx.Services = h, h.services()
 	ctx.Index, ctx.Active, ctx.Restored, ctx.Passes = int32(i), &t.active, t.restored(i), t.phase.restoredEnded
 	ctx.Checkpointing, ctx.Pipelines, ctx.Memory = t.cfg.Checkpointing.Periodic, t.cfg.Pipelines, t.cfg.Memory
 	ctx.Filling = t.cfg.Filling

@@ -9,7 +9,6 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/keyed"
 	"github.com/flink-go/flink-go/graph/operator"
-	"github.com/flink-go/flink-go/internal/control/epoch"
 	"github.com/flink-go/flink-go/internal/engine/state"
 	"github.com/flink-go/flink-go/internal/transport/frame"
 	pb "github.com/flink-go/flink-go/rpc/proto"
@@ -225,7 +224,7 @@ func (t *Task) writeState(c *contribution) error {
 			}
 		}
 	}
-	c.epoch = epoch.PortOf(t.ctx).Part()
+	c.epoch = t.epochs.Part()
 	// This comes last, since functions may update accumulators in SnapshotState.
 	c.accumulators = t.snapshotAccumulators()
 	return nil

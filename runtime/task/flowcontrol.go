@@ -30,9 +30,6 @@ type flowControl struct {
 	beating    bool // a heartbeat is scheduled
 }
 
-// FlowControl implements flowcontrol.Provider.
-func (h handle) FlowControl() flowcontrol.Task { return h }
-
 // PauseSources implements flowcontrol.Task.
 func (h handle) PauseSources(full func() bool) { h.t.flow.buffers = append(h.t.flow.buffers, full) }
 
@@ -42,8 +39,8 @@ func (h handle) RequestCheckpoint(after int64) { h.t.sendFlow(flowcontrol.Checkp
 // OnSettleRequest implements flowcontrol.Task.
 func (h handle) OnSettleRequest(fn func()) { h.t.flow.settlers = append(h.t.flow.settlers, fn) }
 
-// Confirm implements flowcontrol.Confirmer. It repeats its question, which may be lost.
-func (h handle) Confirm(ctx context.Context) bool {
+// confirmAttempt is the service of that name. It repeats its question, which may be lost.
+func (h handle) confirmAttempt(ctx context.Context) bool {
 	question, backoff := h.t.flow.asked.Add(1), retry.NewBackoff(5*time.Millisecond, time.Second)
 	for h.t.flow.answered.Load() < question {
 		h.t.sendFlow(flowcontrol.IsCurrent, question)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/engine/services"
 )
 
 // handle implements operator.Task, the operators' view of the task.
@@ -14,6 +15,21 @@ type handle struct {
 	t     *Task
 	index int             // of the operator in the chain
 	ctx   context.Context // the task's, with the operator as the owner of memory
+}
+
+func (h handle) services() services.Set {
+	s := services.Set{
+		Activity: h, Completions: &h.t.completions, Flow: h, Epochs: h.t.epochs,
+		ConfirmAttempt: h.confirmAttempt, Throttle: h.Throttle, ExactlyOnce: !h.t.cfg.Checkpointing.AtLeastOnce,
+		ForwardLatency: func(source core.OperatorID, subtask int32, at int64) {
+			h.ForwardLatency(&operator.LatencyMarker{Source: source, Subtask: subtask, At: at})
+		},
+		IdleTime: func() time.Duration { return time.Duration(h.t.meter.idle.Load()) },
+	}
+	if h.index == 0 {
+		s.Overtake = h
+	}
+	return s
 }
 
 // Context implements operator.Task.
@@ -41,12 +57,6 @@ func (h handle) SendEvent(op core.OperatorID, payload []byte) {
 
 // OnIdle implements operator.Task.
 func (h handle) OnIdle(fn func()) { h.t.idlers = append(h.t.idlers, fn) }
-
-// ExactlyOnce implements operators.Insight.
-func (h handle) ExactlyOnce() bool { return !h.t.cfg.Checkpointing.AtLeastOnce }
-
-// IdleTime implements operators.Insight.
-func (h handle) IdleTime() time.Duration { return time.Duration(h.t.meter.idle.Load()) }
 
 // Throttle implements operator.Throttled.
 func (h handle) Throttle(full func() bool) { h.t.throttles = append(h.t.throttles, full) }

@@ -16,10 +16,10 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/control/epoch"
-	"github.com/flink-go/flink-go/internal/engine/completion"
 	"github.com/flink-go/flink-go/internal/engine/drops"
 	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 	"github.com/flink-go/flink-go/internal/engine/masking"
+	"github.com/flink-go/flink-go/internal/engine/services"
 	"github.com/flink-go/flink-go/internal/sys/memory"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
@@ -65,7 +65,8 @@ type Task struct {
 	deferFailures   bool  // halted for a savepoint, so network failures are deferred
 	deferredFailure error // the first deferred failure
 
-	completions completion.Listeners
+	completions services.Completions
+	epochs      *epoch.Port
 
 	// Only the task's goroutine uses the fields below.
 	operatorChain
@@ -106,7 +107,7 @@ func Start(cfg Config) *Task {
 		t.flush.busy = -1
 	}
 	ctx := storage.WithRegistry(drops.WithLog(context.Background(), t.log), cfg.Storage)
-	ctx = epoch.WithPort(ctx, t.sendEvent)
+	t.epochs = epoch.NewPort(t.sendEvent)
 	t.ctx, t.end = context.WithCancelCause(ctx)
 	t.memory.scope = cfg.Buffers.NewScope()
 	t.edgesIn = t.edges()
@@ -178,7 +179,7 @@ func (t *Task) HandleEvent(op core.OperatorID, payload []byte) {
 		return
 	}
 	if m := epoch.Decode(payload); m != nil {
-		epoch.PortOf(t.ctx).Deliver(m)
+		t.epochs.Deliver(m)
 		return
 	}
 	t.action(0, func() { // A source is the head of its chain.

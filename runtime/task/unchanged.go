@@ -37,15 +37,15 @@ type watch struct {
 	needsCheckpoint func() bool
 }
 
-// Changed implements activity.Operator.
+// Changed implements services.Activity.
 func (h handle) Changed() { h.t.changed() }
 
-// Watch implements activity.Operator.
+// Watch implements services.Activity.
 func (h handle) Watch(needsCheckpoint func() bool) {
 	h.t.changes.watches = append(h.t.changes.watches, watch{h.index, needsCheckpoint})
 }
 
-// RunUnchanged implements activity.Operator.
+// RunUnchanged implements services.Activity.
 func (h handle) RunUnchanged(fn func()) { h.t.action(noOperator, fn) }
 
 // noOperator stands for the operator of an action that changes nothing.

@@ -29,10 +29,11 @@ type firingTask struct {
 	serve  func()
 }
 
-func newFiringTask(task operator.Task, budget *memory.Budget, due func() bool, serve func()) *firingTask {
+func useFiringTask(op *operator.Context, budget *memory.Budget, due func() bool, serve func()) {
 	signal := overtake.NewSignal()
 	signal.Announce(1)
-	return &firingTask{task, budget.NewScope().Context(task.Context(), "it", 0), signal, due, serve}
+	task := &firingTask{op.Task, budget.NewScope().Context(op.Task.Context(), "it", 0), signal, due, serve}
+	op.Task, op.Services.Overtake = task, task
 }
 
 func (t *firingTask) Context() context.Context  { return t.ctx }
@@ -101,7 +102,7 @@ func TestCheckpointsInTheMiddleOfAFiring(t *testing.T) {
 					}
 				}
 				a = newAttemptWith(t, Sliding(ms(size), ms(slide)), 1+random.IntN(3), from, func(ctx *operator.Context) {
-					ctx.Task = newFiringTask(ctx.Task, memory.NewBudget(budget, 1), due, serve)
+					useFiringTask(ctx, memory.NewBudget(budget, 1), due, serve)
 					if onDisk {
 						disks = append(disks, &keyedtest.Disk{})
 						ctx.Disk = keyedtest.Limited(disks[ctx.Subtask], 16<<10)
@@ -134,7 +135,8 @@ func TestSlicesOnDiskAreMergedWithinTheBudget(t *testing.T) {
 			return false
 		}
 		a := newAttemptWith(t, Sliding(ms(60), ms(slide)), 1, nil, func(ctx *operator.Context) {
-			ctx.Task, ctx.Disk = newFiringTask(ctx.Task, budget, watch, nil), &keyedtest.Disk{}
+			useFiringTask(ctx, budget, watch, nil)
+			ctx.Disk = &keyedtest.Disk{}
 		})
 		want := a.sendClicks(rand.New(rand.NewPCG(1, 2)), 16_000, 8000, 60, slide)
 		a.watermark(1000)
@@ -180,7 +182,7 @@ func TestStoredFiringGoesOn(t *testing.T) {
 	var a *attempt
 	a = newAttemptWith(t, spec, 1, nil, func(ctx *operator.Context) {
 		due := func() bool { return len(a.out.got) >= 10 }
-		ctx.Task = newFiringTask(ctx.Task, memory.NewBudget(1<<20, 1), due, func() { panic(killed{}) })
+		useFiringTask(ctx, memory.NewBudget(1<<20, 1), due, func() { panic(killed{}) })
 	})
 	want := a.sendClicks(rand.New(rand.NewPCG(3, 4)), 150, 20, 60, 20)
 	a.fireUntil(1000)

@@ -78,11 +78,15 @@ func openChanges(rt *stream.RuntimeContext, c *config) (*logReader, error) {
 		a.owner = a.job
 	}
 	r, err := startLogReader(rt, rt.Log(), c, a, rt.RestoredPosition(), filling)
-	if err == nil {
-		rt.Gauge("slotLagBytes", func() float64 { return float64(r.capture.lag.Load()) })
-		rt.Gauge("slotRetainedBytes", func() float64 { return float64(r.capture.retained.Load()) })
+	if err != nil {
+		return r, err
 	}
-	return r, err
+	if err := r.joinEpochs(rt); err != nil {
+		return nil, cmp.Or(err, r.Close())
+	}
+	rt.Gauge("slotLagBytes", func() float64 { return float64(r.capture.lag.Load()) })
+	rt.Gauge("slotRetainedBytes", func() float64 { return float64(r.capture.retained.Load()) })
+	return r, nil
 }
 
 func startLogReader(
@@ -97,9 +101,6 @@ func startLogReader(
 		if r.at, err = parsePosition(state); err != nil {
 			return nil, err
 		}
-	}
-	if err := r.joinEpochs(rt); err != nil {
-		return nil, err
 	}
 	r.capture = &capture{
 		config: c, attempt: a, log: log, at: r.at, notify: make(chan struct{}, 1), slot: c.slot, publication: c.publication,

@@ -8,11 +8,12 @@ import (
 
 	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
 	"github.com/flink-go/flink-go/internal/control/epoch"
+	"github.com/flink-go/flink-go/internal/engine/function"
 )
 
 // joinEpochs lets materialized tables on one database agree, whatever their slots.
-func (r *logReader) joinEpochs(rt task) error {
-	if epoch.PortOf(rt.Context()) == nil || !r.config.isRelation() {
+func (r *logReader) joinEpochs(rt *function.RuntimeContext) error {
+	if epoch.PortOf(function.Services(rt)) == nil || !r.config.isRelation() {
 		return nil
 	}
 	server, err := r.config.driverConfig()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"sync"
+
+	"github.com/flink-go/flink-go/internal/engine/services"
 )
 
 // Port connects the operators of a task with the JobMaster.
@@ -15,16 +17,12 @@ type Port struct {
 	reporters []func() Part
 }
 
-type portKey struct{}
+// NewPort returns the Port of a task. send must not block.
+func NewPort(send func(payload []byte)) *Port { return &Port{send: send} }
 
-// WithPort gives the context of a task a Port. send must not block.
-func WithPort(ctx context.Context, send func(payload []byte)) context.Context {
-	return context.WithValue(ctx, portKey{}, &Port{send: send})
-}
-
-// PortOf returns the Port in the context of a task, or nil if it has no JobMaster.
-func PortOf(ctx context.Context) *Port {
-	p, _ := ctx.Value(portKey{}).(*Port)
+// PortOf returns the Port among the services of a task, or nil if it has no JobMaster.
+func PortOf(s *services.Set) *Port {
+	p, _ := s.Epochs.(*Port)
 	return p
 }
 

@@ -1,7 +1,6 @@
 package flowcontrol
 
 import (
-	"context"
 	"encoding/binary"
 	"time"
 )
@@ -14,25 +13,6 @@ type Task interface {
 	RequestCheckpoint(after int64)
 	// OnSettleRequest registers a function that is called when a requested checkpoint waits for upstream jobs.
 	OnSettleRequest(fn func())
-}
-
-// Confirmer is a Task that can ask whether its attempt is still the current one of its subtask.
-type Confirmer interface {
-	// Confirm waits until the JobMaster says so, and returns false if ctx ends first. Any goroutine.
-	Confirm(ctx context.Context) bool
-}
-
-// Provider is implemented by tasks that have flow control.
-type Provider interface {
-	FlowControl() Task
-}
-
-// Of returns the flow control of a task, or nil.
-func Of(task any) Task {
-	if p, ok := task.(Provider); ok {
-		return p.FlowControl()
-	}
-	return nil
 }
 
 const (

@@ -9,6 +9,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/engine/operatorstate"
+	"github.com/flink-go/flink-go/internal/engine/services"
 )
 
 // RuntimeContext gives a function, reader or writer access to its subtask and job. Call its methods on the task's
@@ -27,7 +28,22 @@ func NewContext(op *operator.Context) *RuntimeContext {
 	if op.Active == nil {
 		op.Active = new(int32)
 	}
+	adoptExportedServices(op)
 	return &RuntimeContext{op: op}
+}
+
+// adoptExportedServices serves a program's own operator.Task, which offers two services by exported interfaces.
+func adoptExportedServices(op *operator.Context) {
+	throttled, ok := op.Task.(operator.Throttled)
+	if ok && op.Services.Throttle == nil {
+		op.Services.Throttle = throttled.Throttle
+	}
+	forwarder, ok := op.Task.(operator.LatencyForwarder)
+	if ok && op.Services.ForwardLatency == nil {
+		op.Services.ForwardLatency = func(source core.OperatorID, subtask int32, at int64) {
+			forwarder.ForwardLatency(&operator.LatencyMarker{Source: source, Subtask: subtask, At: at})
+		}
+	}
 }
 
 // SubtaskIndex is the index of this subtask, from 0 to Parallelism()-1.
@@ -88,15 +104,15 @@ func (c *RuntimeContext) Run(fn func()) { c.op.Task.Run(c.emitting(fn)) }
 // true, which it checks between batches. Register it when the sink opens, and call Run when capacity is available
 // again.
 func (c *RuntimeContext) Throttle(full func() bool) {
-	if t, ok := c.op.Task.(operator.Throttled); ok {
-		t.Throttle(full)
+	if c.op.Services.Throttle != nil {
+		c.op.Services.Throttle(full)
 	}
 }
 
 // ForwardLatency lets a reader emit a latency marker that it received from an upstream job.
 func (c *RuntimeContext) ForwardLatency(m *operator.LatencyMarker) {
-	if t, ok := c.op.Task.(operator.LatencyForwarder); ok {
-		t.ForwardLatency(m)
+	if c.op.Services.ForwardLatency != nil {
+		c.op.Services.ForwardLatency(m.Source, m.Subtask, m.At)
 	}
 }
 
@@ -141,6 +157,9 @@ func (c *RuntimeContext) Enter() { *c.op.Active = c.op.Index }
 
 // Operator returns the operator and task that c describes.
 func Operator(c *RuntimeContext) *operator.Context { return c.op }
+
+// Services returns what the task of c offers.
+func Services(c *RuntimeContext) *services.Set { return &c.op.Services }
 
 // UserError wraps an error of the program with the operator in which it happened.
 func UserError(op *operator.Context, err error) error {

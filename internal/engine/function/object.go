@@ -7,7 +7,6 @@ import (
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
-	"github.com/flink-go/flink-go/internal/engine/activity"
 )
 
 // The optional methods of function objects. api/stream documents them.
@@ -49,9 +48,9 @@ func Open(c *RuntimeContext, object any) error {
 func SnapshotState(c *RuntimeContext, w snapshot.Writer, b *operator.Barrier, object any) error {
 	switch o := object.(type) {
 	case OnDemand:
-		activity.Of(c.op.Task).Watch(o.NeedsCheckpoint)
+		c.op.Services.Watch(o.NeedsCheckpoint)
 	case Snapshotter, Listener:
-		activity.Of(c.op.Task).Changed()
+		c.op.Services.Changed()
 	}
 	f, ok := object.(Snapshotter)
 	if !ok {

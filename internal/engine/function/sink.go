@@ -87,8 +87,8 @@ func (c *RuntimeContext) SinkClaims() []string {
 // copy of the record and returns the function that sends it to the sink's dead letters, or nil if the sink has none.
 // Call that function in a later Write or Flush. Flush then precedes each checkpoint, also for a Transactional writer.
 func (c *RuntimeContext) DeferRejection() (reject func(error)) {
-	if task, ok := c.op.Task.(interface{ DeferRejection() func(error) }); ok {
-		reject = task.DeferRejection()
+	if c.op.Services.Policy != nil {
+		reject = c.op.Services.Policy.DeferRejection()
 	}
 	c.defers = c.defers || reject != nil
 	return reject

@@ -92,7 +92,7 @@ func New(b *operators.Base, d Definition, p Program, key any) operators.Operator
 		b.UsesEventTime()
 	}
 	n.finder, n.fire = pattern.NewFinder(d.Sequence, n.test), n.onTimer
-	n.alarm = operators.NewAlarm(b.Op.Task, func() {
+	n.alarm = operators.NewAlarm(b.Op, func() {
 		n.timers.Fire(b.Op.Task.Now().UnixMilli(), n.fire)
 		n.setNextAlarm()
 	})

@@ -5,7 +5,6 @@ import (
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/engine/drops"
-	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 	"github.com/flink-go/flink-go/internal/engine/records"
 )
 
@@ -34,7 +33,7 @@ func Guarded(create operator.Factory, inputs []Input, skip bool) operator.Factor
 		}
 		task := &guarding{Task: op.Task, op: op, skipped: drops.New(op, "numRecordsSkipped")}
 		task.dead = op.Task.Metrics(op.Operator).Counter("numDeadLetters")
-		op.Task = task
+		op.Task, op.Services.Policy = task, task
 		instance, err := create(op, outs)
 		if err != nil {
 			return instance, err
@@ -62,21 +61,7 @@ func Guarded(create operator.Factory, inputs []Input, skip bool) operator.Factor
 // RejectInput applies the error policy of a source to input that it cannot parse, and reports whether there is one.
 // record is nil, or points to the input in the source's own type for bad records.
 func RejectInput(op *operator.Context, raw []byte, record any, err error) (handled bool) {
-	task, ok := op.Task.(*guarding)
-	if !ok {
-		return false
-	}
-	reject := func(g *guard, input any) {
-		g.number, handled = g.number+1, true
-		g.reject(input, g.number, operator.NoTimestamp, err)
-	}
-	if task.detailed != nil && record != nil {
-		reject(task.detailed, record)
-	}
-	if g := task.source; g != nil && (g.letters != nil || !handled) {
-		reject(g, &raw)
-	}
-	return handled
+	return op.Services.Policy != nil && op.Services.Policy.RejectInput(raw, record, err)
 }
 
 // guarding is the task as an operator under a policy sees it: a failure while the operator has a record goes to the
@@ -109,7 +94,22 @@ func (g *guarding) Fail(err error) {
 	g.Task.Fail(err)
 }
 
-// DeferRejection is that of function.RuntimeContext.
+// RejectInput implements services.ErrorPolicy.
+func (g *guarding) RejectInput(raw []byte, record any, err error) (handled bool) {
+	reject := func(in *guard, input any) {
+		in.number, handled = in.number+1, true
+		in.reject(input, in.number, operator.NoTimestamp, err)
+	}
+	if g.detailed != nil && record != nil {
+		reject(g.detailed, record)
+	}
+	if g.source != nil && (g.source.letters != nil || !handled) {
+		reject(g.source, &raw)
+	}
+	return handled
+}
+
+// DeferRejection implements services.ErrorPolicy.
 func (g *guarding) DeferRejection() func(error) {
 	in := g.current
 	if !g.inside || in == nil || in.letters == nil {
@@ -133,6 +133,7 @@ func (g *guarding) Yield() {
 	g.inside = was
 }
 
+// A program's own operator looks for these two interfaces on its task.
 var (
 	_ operator.Throttled        = (*guarding)(nil)
 	_ operator.LatencyForwarder = (*guarding)(nil)
@@ -144,9 +145,6 @@ func (g *guarding) Throttle(full func() bool) {
 		t.Throttle(full)
 	}
 }
-
-// FlowControl implements flowcontrol.Provider.
-func (g *guarding) FlowControl() flowcontrol.Task { return flowcontrol.Of(g.Task) }
 
 // ForwardLatency implements operator.LatencyForwarder.
 func (g *guarding) ForwardLatency(m *operator.LatencyMarker) {

@@ -9,8 +9,6 @@ import (
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
-	"github.com/flink-go/flink-go/internal/engine/activity"
-	"github.com/flink-go/flink-go/internal/engine/completion"
 	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/engine/records"
 )
@@ -173,7 +171,7 @@ func (n *sinkOperator) Open() error {
 		return n.base.Failed("open sink", err)
 	}
 	if n.base.Op.Checkpointing { // The writer may block the task until a commit releases a lock.
-		completion.Listen(n.base.Op.Task.Context(), n.txs.begin)
+		n.base.Op.Services.Completions.Listen(n.txs.begin)
 	}
 	return nil
 }
@@ -363,7 +361,7 @@ func (n *sinkOperator) Snapshot(w snapshot.Writer, b *operator.Barrier) error {
 		// A restore commits the stored transactions again, and their system may have forgotten them after a long time.
 		_, onDemand := n.object.(function.OnDemand)
 		stored := len(n.txs.all) > 0
-		activity.Of(n.base.Op.Task).Watch(func() bool { return !onDemand || stored || n.dirty })
+		n.base.Op.Services.Watch(func() bool { return !onDemand || stored || n.dirty })
 		n.stop = 0
 		if b.Kind.Stops() {
 			n.stop = b.ID

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/graph/operator"
-	"github.com/flink-go/flink-go/internal/engine/activity"
 	backend "github.com/flink-go/flink-go/internal/engine/state"
 )
 
@@ -47,7 +46,7 @@ func (n *Process) openTimers() (err error) {
 	}
 	if n.Function.OnProcessingTimer != nil {
 		fire := func(at int64) { n.onTimer(at, operator.NoTimestamp, n.Function.OnProcessingTimer) }
-		n.alarm = Alarm{task: n.Op.Task, ring: func() {
+		n.alarm = Alarm{op: n.Op, ring: func() {
 			n.processing.Fire(n.Op.Task.Now().UnixMilli(), fire)
 			n.setAlarm()
 		}}
@@ -94,25 +93,25 @@ func millis(t time.Time) int64 {
 
 // Alarm is the one wake-up of an operator: that of its earliest timer or window in processing time.
 type Alarm struct {
-	task   operator.Task // nil: it never rings
+	op     *operator.Context // nil: it never rings
 	ring   func()
 	at     int64
 	forget func() // nil: not set
 }
 
 // NewAlarm returns an alarm that calls ring on the goroutine of the task.
-func NewAlarm(task operator.Task, ring func()) Alarm { return Alarm{task: task, ring: ring} }
+func NewAlarm(op *operator.Context, ring func()) Alarm { return Alarm{op: op, ring: ring} }
 
 // Set makes the alarm ring at a time in milliseconds, unless it rings earlier anyway.
 func (a *Alarm) Set(at int64) {
-	if a.task == nil || a.forget != nil && a.at <= at {
+	if a.op == nil || a.forget != nil && a.at <= at {
 		return
 	}
 	a.Clear()
 	a.at = at
-	a.forget = a.task.At(time.UnixMilli(at), func() {
+	a.forget = a.op.Task.At(time.UnixMilli(at), func() {
 		a.forget = nil
-		activity.Of(a.task).Changed() // The user's object may be watched, but does not answer for keyed state.
+		a.op.Services.Changed() // The user's object may be watched, but does not answer for keyed state.
 		a.ring()
 	})
 }
@@ -128,5 +127,5 @@ func (a *Alarm) Clear() {
 // stop clears the alarm for good.
 func (a *Alarm) stop() {
 	a.Clear()
-	a.task = nil
+	a.op = nil
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
-	"github.com/flink-go/flink-go/internal/engine/activity"
 )
 
 // Upstream describes the input of an EventTime operator.
@@ -109,7 +108,7 @@ func (n *Assigner) Snapshot(w snapshot.Writer, _ *operator.Barrier) error {
 		return nil
 	}
 	state := sourceState{Format: sourceFormat, Watermark: n.Clock.sent}
-	activity.Of(n.host.Op.Task).Watch(func() bool { return n.Clock.sent != state.Watermark })
+	n.host.Op.Services.Watch(func() bool { return n.Clock.sent != state.Watermark })
 	if n.split != nil {
 		state.Reader = new(n.split.state())
 	}

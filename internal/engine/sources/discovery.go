@@ -70,7 +70,7 @@ func (n *Source) discover() {
 	d.listings.Wanted, d.listings.Failed = make(chan int64, 1), n.listingFailed
 	ctx, stop := context.WithCancel(flush.WithListings(op.Task.Context(), &d.listings))
 	d.stop = stop
-	op.Task, op.Parallelism = discoveryTask{op.Task, ctx}, d.parallelism
+	op.Task, op.Services, op.Parallelism = discoveryTask{op.Task, ctx}, op.Services.OffTask(), d.parallelism
 	discovering := function.NewContext(&op)
 	e := function.SourceOf(discovering)
 	e.Timed, e.State = d.timed, d.state

@@ -10,7 +10,6 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/snapshot"
-	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 	"github.com/flink-go/flink-go/internal/engine/refill"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 )
@@ -223,5 +222,5 @@ func (n *Source) reachJob() {
 func (n *Source) readsTarget() bool {
 	op := n.cfg.Op
 	return n.filling == nil && refill.KindOf(op.UID) == refill.Present && op.Checkpointing &&
-		flowcontrol.Of(op.Task) != nil
+		op.Services.Flow != nil
 }

@@ -2,8 +2,6 @@ package sources
 
 import (
 	"time"
-
-	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 )
 
 const (
@@ -32,7 +30,7 @@ func (g *startGate) unresolved() bool { return g.closed && g.resolved.IsZero() }
 func (n *Source) needsDurableStart() bool {
 	c := &n.cfg
 	resolves := c.ResolvesStart || n.hasSplits() && !c.Bounded && !c.FullListings
-	return resolves && c.Op.Checkpointing && !c.Pace.Batch && flowcontrol.Of(c.Op.Task) != nil
+	return resolves && c.Op.Checkpointing && !c.Pace.Batch && c.Op.Services.Flow != nil
 }
 
 // awaitsStart tells whether the gate is closed, and asks for the checkpoint that opens it.

@@ -10,7 +10,6 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
-	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
@@ -20,7 +19,6 @@ type checkpointed struct {
 	requests []int64
 }
 
-func (c *checkpointed) FlowControl() flowcontrol.Task { return c }
 func (c *checkpointed) RequestCheckpoint(after int64) { c.requests = append(c.requests, after) }
 func (*checkpointed) PauseSources(func() bool)        {}
 func (*checkpointed) OnSettleRequest(func())          {}
@@ -31,6 +29,7 @@ func startCheckpointed(t *testing.T, src stream.Source[event], from *snapshot.Me
 		mailbox: make(chan func(), 100), watermark: stream.NoTimestamp,
 	}}
 	ctx := &operator.Context{Subtask: 1, Parallelism: 2, Task: c, Active: new(int32), Checkpointing: true}
+	ctx.Services.Flow = c
 	if from != nil {
 		ctx.Restored = snapshot.Restore(1, core.OperatorID{}, []*snapshot.Memory{{}, from})
 	}

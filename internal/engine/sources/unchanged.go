@@ -3,8 +3,6 @@ package sources
 import (
 	"bytes"
 	"slices"
-
-	"github.com/flink-go/flink-go/internal/engine/activity"
 )
 
 // progress is what a checkpoint has of a source besides the positions of its readers, in a form that can be compared.
@@ -31,7 +29,7 @@ func (n *Source) progress() progress {
 // watchChanges precedes a snapshot. A poll that emits nothing is no change, unless it moves a position.
 func (n *Source) watchChanges() {
 	stored := n.progress()
-	activity.Of(n.cfg.Op.Task).Watch(func() bool {
+	n.cfg.Op.Services.Watch(func() bool {
 		return n.gate.closed || n.postponed || n.filling != nil ||
 			n.progress() != stored || slices.ContainsFunc(n.open, n.hasMoved)
 	})

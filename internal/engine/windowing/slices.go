@@ -85,8 +85,9 @@ func (n *sliceOperator) Open() error {
 			n.merging = n.newMergeMemory()
 		}
 	}
-	if task, ok := n.Op.Task.(overtake.Task); ok && n.Op.Index == 0 {
-		n.task, n.barrier = task, task.Barrier()
+	n.task = n.Op.Services.Overtake
+	if n.task != nil {
+		n.barrier = n.task.Barrier()
 	}
 	if err := n.restore(); err != nil {
 		return err

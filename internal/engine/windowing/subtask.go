@@ -87,7 +87,7 @@ func (s *subtask) open(ring func()) error {
 	if !s.byClock && !s.def.Spec.endless() {
 		s.UsesEventTime()
 	}
-	s.alarm = operators.NewAlarm(s.Op.Task, ring)
+	s.alarm = operators.NewAlarm(s.Op, ring)
 	if s.def.Function == nil {
 		s.result = windowedOf(s.def.Output.New())
 		s.value = fieldOf(s.result.whole, "Value")

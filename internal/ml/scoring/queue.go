@@ -113,8 +113,8 @@ func (q *Queue) Open() error {
 	task := q.base.Op.Task
 	q.life, q.stop = context.WithCancel(drops.WithLog(task.Context(), q.base.Op.Log))
 	task.OnIdle(q.Advance)
-	if t, ok := task.(operator.Throttled); ok && q.model.Remote != nil {
-		t.Throttle(func() bool { return len(q.entries) >= q.capacity || q.full() })
+	if q.model.Remote != nil {
+		q.base.Runtime.Throttle(func() bool { return len(q.entries) >= q.capacity || q.full() })
 	}
 	err := q.Scorer.Open()
 	q.openAccount()

@@ -12,7 +12,6 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
-	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
@@ -36,6 +35,7 @@ func newHost(ctx context.Context, op operator.Context, table string) *host {
 	id := sha256.Sum256(append(op.Operator[:], table...))
 	copy(op.Operator[:], id[:])
 	op.Task, op.Restored, op.Active, op.Log = h, nil, nil, op.Log.With("table", table)
+	op.Services = op.Services.OffTask()
 	h.rt = function.NewContext(&op)
 	return h
 }
@@ -45,9 +45,6 @@ func (*host) Now() time.Time                               { return time.Now() }
 func (*host) OnIdle(func())                                {}
 func (*host) Fail(err error)                               { panic(failure{err}) }
 func (*host) Metrics(core.OperatorID) operator.MetricGroup { return operator.Unmeasured{} }
-
-// FlowControl implements flowcontrol.Provider, so that a writer can ask whether its attempt is the current one.
-func (h *host) FlowControl() flowcontrol.Task { return flowcontrol.Of(h.Task) }
 
 func (h *host) At(t time.Time, fn func()) (stop func()) {
 	timer := time.AfterFunc(time.Until(t), func() { h.Run(fn) })

@@ -8,7 +8,6 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/connector/shared/mirrortable"
-	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/sql/connect"
@@ -47,8 +46,7 @@ func (r *run) openWriter() (err error) {
 	}
 	r.host = newHost(r.ctx, r.m.op, r.t.id)
 	// An attempt that was replaced would otherwise write old rows in a session that its successor has never seen.
-	if _, asks := r.host.FlowControl().(flowcontrol.Confirmer); asks && !sink.ExactlyOnce &&
-		!function.ConfirmAttempt(r.ctx, r.host.rt) {
+	if r.m.op.Services.ConfirmAttempt != nil && !sink.ExactlyOnce && !function.ConfirmAttempt(r.ctx, r.host.rt) {
 		return errors.New("the JobManager has not confirmed that this attempt may still write")
 	}
 	w, err := sink.Open(r.host.rt)

@@ -22,12 +22,11 @@ type flushes struct {
 func (s *session) flushSources(ctx context.Context) (checkpoint int64, _ error) {
 	t, f := s.table, &s.table.flushes
 	var ended flush.Message
-	err := s.await(ctx, func() bool { //nolint:contextcheck // The task's context only leads to its port.
-		port := epochs.PortOf(t.task.Context())
+	err := s.await(ctx, func() bool {
 		if f.begun == 0 {
 			f.begun = time.Now().UnixMicro() // The JobMaster may remember those of an earlier attempt.
 			f.ended.ID = f.begun
-			port.Listen(func(m *epochs.Message) {
+			t.Port.Listen(func(m *epochs.Message) {
 				if m.Flush != nil {
 					t.task.Run(func() { t.endFlush(m.Flush) })
 				}
@@ -41,7 +40,7 @@ func (s *session) flushSources(ctx context.Context) (checkpoint int64, _ error) 
 			return true
 		}
 		f.begun = f.ended.ID + 1
-		port.Send(epochs.Message{Flush: &flush.Message{ID: f.begun}})
+		t.Port.Send(epochs.Message{Flush: &flush.Message{ID: f.begun}})
 		return false
 	})
 	if err != nil {

@@ -92,7 +92,7 @@ func (s *session) recall(ctx context.Context, age time.Duration) (latest int64, 
 }
 
 func (t *Table) demandEpochs() {
-	if port := epochs.PortOf(t.task.Context()); port != nil && t.awaitsMarks {
-		port.Send(epochs.Message{Demand: true})
+	if t.Port != nil && t.awaitsMarks {
+		t.Port.Send(epochs.Message{Demand: true})
 	}
 }

@@ -53,6 +53,8 @@ type Task interface {
 type Table struct {
 	// Reconciles says that a refill has yet to publish some of the rows.
 	Reconciles bool
+	// Port leads to the JobMaster, if the task has one. It is set before the Table is served.
+	Port *epochs.Port
 
 	task        Task
 	rows        Rows

@@ -1,11 +1,12 @@
 package streaming
 
 import (
+	"time"
+
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
-	"github.com/flink-go/flink-go/internal/engine/activity"
-	"github.com/flink-go/flink-go/internal/engine/operators"
+	"github.com/flink-go/flink-go/internal/control/epoch"
 	"github.com/flink-go/flink-go/internal/sql/serving"
 )
 
@@ -30,7 +31,8 @@ func (n *normalizer) rowState() string { return n.state.name }
 
 // openReads lets the clients of the sink read the operator's rows.
 func (k *keyed) openReads() {
-	k.reads = serving.NewTable(readTask{k.Op.Task, operators.InsightOf(k.Op.Task), k}, currentRows{k})
+	k.reads = serving.NewTable(readTask{k.Op.Task, k}, currentRows{k})
+	k.reads.Port = epoch.PortOf(&k.Op.Services)
 	k.snapshots.ReadFrom(k.Op.Subtask, k.reads)
 }
 
@@ -47,12 +49,26 @@ func (k *keyed) beforeChange() {
 
 type readTask struct {
 	operator.Task
-	operators.Insight
 	k *keyed
 }
 
 // Run does not count as a change, so that reads cause no checkpoints.
-func (t readTask) Run(fn func()) { activity.Of(t.Task).RunUnchanged(fn) }
+func (t readTask) Run(fn func()) {
+	if t.k.Op.Services.Activity == nil {
+		t.Task.Run(fn)
+		return
+	}
+	t.k.Op.Services.Activity.RunUnchanged(fn)
+}
+
+func (t readTask) ExactlyOnce() bool { return t.k.Op.Services.ExactlyOnce }
+
+func (t readTask) IdleTime() time.Duration {
+	if t.k.Op.Services.IdleTime == nil {
+		return 0
+	}
+	return t.k.Op.Services.IdleTime()
+}
 
 func (t readTask) RequestCheckpoint(after int64) { t.k.Runtime.RequestCheckpoint(after) }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
-	"github.com/flink-go/flink-go/internal/engine/activity"
 	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/engine/refill"
 	backend "github.com/flink-go/flink-go/internal/engine/state"
@@ -103,7 +102,7 @@ func (g *gate) section(w snapshot.Writer) int {
 // CheckpointCompleted implements operator.Committer.
 func (g *gate) CheckpointCompleted(checkpoint int64) error {
 	if g.phase != refill.Done { // Its phases advance with checkpoints.
-		activity.Of(g.Op.Task).Changed()
+		g.Op.Services.Changed()
 	}
 	if phase := g.phase; !g.filling && phase != refill.Done && checkpoint > g.since && g.taken > g.since {
 		g.Op.Task.Run(func() {

@@ -5,6 +5,7 @@ import (
 	"github.com/flink-go/flink-go/formats/changelog"
 	"github.com/flink-go/flink-go/internal/connector/mysql"
 	"github.com/flink-go/flink-go/internal/connector/shared/dbbuffer"
+	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
 )
 
 // Row is a change or a row of the snapshot. The bytes of its values are never overwritten.
@@ -41,6 +42,7 @@ func newSource[T any](c *Config, wrap func(*reader) stream.Reader[T]) stream.Sou
 			if err != nil {
 				return nil, err
 			}
+			r.epochs = dblog.JoinEpochs(ctx, r.stamp)
 			r.addMetrics(ctx)
 			return wrap(r), nil
 		},

@@ -72,7 +72,7 @@ func openReader(rt dblog.Task, log *slog.Logger, config *Config, state []byte) (
 	if !ok {
 		return nil, cmp.Or(r.err, r.Close())
 	}
-	r.at, r.epochs = first[0].at, dblog.JoinEpochs(rt, r.stamp)
+	r.at = first[0].at
 	r.inSnapshot.Store(r.at.inSnapshot)
 	return r, nil
 }

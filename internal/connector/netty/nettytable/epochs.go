@@ -11,6 +11,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/client/tablereader"
 	"github.com/flink-go/flink-go/internal/control/epoch"
+	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/sql/connect"
 )
 
@@ -52,7 +53,7 @@ func (p *pipeline) isMatched() bool { return len(p.Matched.Running)+len(p.Matche
 // matched returns where the source of a snapshot reads, so that it agrees with the others. They may run in other
 // workers or in later stages. So each may pin all tables, the JobMaster chooses one, and its pins outlast its task.
 func (p *pipeline) matched(rt *stream.RuntimeContext, client *tablereader.Client) (tablereader.Tables, error) {
-	port := epoch.PortOf(rt.Context())
+	port := epoch.PortOf(function.Services(rt))
 	if !p.isMatched() || port == nil {
 		return client, nil
 	}

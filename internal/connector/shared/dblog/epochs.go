@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/internal/control/epoch"
+	"github.com/flink-go/flink-go/internal/engine/function"
 )
 
 // Task is the part of a stream.RuntimeContext that such a source needs.
@@ -24,8 +25,8 @@ type Epochs struct {
 
 // JoinEpochs makes a source report its stamp with each checkpoint. It returns nil unless the job is that of a
 // materialized table.
-func JoinEpochs(rt Task, stamp func() epoch.Stamp) *Epochs {
-	port := epoch.PortOf(rt.Context())
+func JoinEpochs(rt *function.RuntimeContext, stamp func() epoch.Stamp) *Epochs {
+	port := epoch.PortOf(function.Services(rt))
 	if port == nil {
 		return nil
 	}
