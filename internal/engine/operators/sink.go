@@ -2,7 +2,6 @@ package operators
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,55 +12,6 @@ import (
 	"github.com/flink-go/flink-go/internal/engine/records"
 )
 
-// Writer is an open writer of a sink. It also has the method Write of a recordWriter.
-type Writer interface {
-	Flush() error
-	Close() error
-}
-
-// Adapter is embedded by a Writer that wraps a function object, which has the optional methods in its place.
-type Adapter struct{ Object any }
-
-func (a Adapter) adapted() any { return a.Object }
-
-// The methods of writers that the sink looks for. api/stream documents them. P is a pointer to a record, see
-// records.Output.
-type (
-	recordWriter[P any] interface{ Write(v P) error }
-	timedWriter[P any]  interface {
-		WriteTimed(v P, ts int64) error
-		watermarkWriter
-	}
-	watermarkWriter interface {
-		WriteWatermark(ts int64) error
-		WriteIdle() error
-	}
-	latencyWriter interface{ WriteLatency(*operator.LatencyMarker) }
-	patientWriter interface{ Unfinished() bool }
-	finisher      interface{ Finish() error }
-	transactional interface {
-		Prepare() ([]function.Prepared, error)
-		Commit(ctx context.Context, t function.Transaction) error
-	}
-	transactionAborter interface {
-		AbortTransaction(ctx context.Context, t function.Transaction) error
-	}
-	checkpointPreparer interface {
-		PrepareCheckpoint(checkpoint int64) ([]function.Prepared, error)
-	}
-)
-
-// Stager is a Writer whose output a committer makes visible for all subtasks at once. That is a second sink, with
-// parallelism 1, which reads the main output of this one.
-type Stager interface {
-	// Stage makes the records since its last call durable, and emits what the committer must know of them. It is called
-	// before each checkpoint and after the last record.
-	Stage(emit func([]byte)) error
-}
-
-// earlyPublisher is a transactional writer whose output can become visible without Prepare. Any goroutine asks it.
-type earlyPublisher interface{ PublishesEarly() bool }
-
 // OpenWriter opens the Writer of one subtask.
 type OpenWriter func(ctx *function.RuntimeContext) (Writer, error)
 
@@ -70,8 +20,8 @@ func Sink[P any](b *Base, open OpenWriter) operator.Instance {
 	sink := &sinkOperator{base: b, open: open, muted: mutedWriter[P]{}}
 	n := &typedSink[P]{Wrapper: records.Wrap(sink), sink: sink}
 	sink.bind = func() {
-		n.w = sink.w.(recordWriter[P])
-		n.timed, _ = sink.object.(timedWriter[P])
+		n.w = sink.w.Writer.(recordWriter[P])
+		n.timed, _ = sink.w.object.(timedWriter[P])
 		sink.timed = n.timed
 	}
 	return operator.Instance{Inputs: []any{n}, Lifecycle: sink}
@@ -104,21 +54,18 @@ func (n *typedSink[P]) Record(v P, ts int64) {
 
 // sinkOperator feeds a Writer.
 type sinkOperator struct {
-	base   *Base
-	open   OpenWriter
-	muted  Writer
-	bind   func() // connects the typedSink to w
-	w      Writer
-	object any // w, or the function object that it adapts: has the optional methods
-	timed  watermarkWriter
-	stager Stager // nil: w is none
+	base  *Base
+	open  OpenWriter
+	muted Writer
+	bind  func()   // connects the typedSink to w
+	w     Resolved // has no Writer before Open
+	timed watermarkWriter
 
 	// Of a transactional writer:
-	tx    transactional // nil: w is none
-	txs   *transactions
-	dirty bool  // records came since the last Prepare
-	last  bool  // no record will come any more
-	stop  int64 // the checkpoint with which the task stops, 0: none
+	txs   *transactions // nil: w is none
+	dirty bool          // records came since the last Prepare
+	last  bool          // no record will come any more
+	stop  int64         // the checkpoint with which the task stops, 0: none
 }
 
 var errNeedsCheckpoints = &operator.PermanentError{Err: errors.New("the sink commits at checkpoints, but the job " +
@@ -138,29 +85,25 @@ func (n *sinkOperator) Open() error {
 	if err != nil {
 		return n.base.Failed("open sink", err)
 	}
-	n.w, n.object = w, w
-	if a, ok := w.(interface{ adapted() any }); ok {
-		n.object = a.adapted()
-	}
+	n.w = *Resolve(w)
 	if s := n.base.Op.Settlement; s != nil {
 		return n.settle(s)
 	}
 	n.bind()
-	if err := writerMethods(n.object, n.timed != nil).Report(n.base.Runtime); err != nil {
+	if err := writerMethods(n.w.object, n.timed != nil).Report(n.base.Runtime); err != nil {
 		return n.base.Failed("open sink", err)
 	}
-	n.stager, _ = n.object.(Stager)
 	if err := function.Open(n.base.Runtime, nil); err != nil {
 		return err
 	}
-	if _, ok := n.object.(interface{ Flush() error }); ok { // else the task need not wake for it
+	if n.w.flusher != nil { // else the task need not wake for it
 		n.base.Op.Task.OnIdle(n.flush)
 	}
-	if n.tx, _ = n.object.(transactional); n.tx == nil {
+	if !n.w.Transactional() {
 		return n.refuseTransactions()
 	}
 	n.reportNeedForCheckpoints()
-	n.txs = newTransactions(n.base, n.tx.Commit)
+	n.txs = newTransactions(n.base, n.w.Commit)
 	err = n.txs.restore()
 	// A refill, whose restore may drop state, reads the target once all tasks run. The commits must be in it by then.
 	edited := n.base.Op.Restored != nil && n.base.Op.Restored.AllowNonRestored
@@ -182,8 +125,7 @@ func (n *sinkOperator) settle(s *operator.Settlement) error {
 	if err != nil {
 		return n.base.Failed("settle transactions", err)
 	}
-	tx, ok := n.object.(transactional)
-	if !ok {
+	if !n.w.Transactional() {
 		return n.refuseTransactions()
 	}
 	slices.SortStableFunc(all, func(a, b function.Transaction) int { return cmp.Compare(a.Checkpoint, b.Checkpoint) })
@@ -193,7 +135,7 @@ func (n *sinkOperator) settle(s *operator.Settlement) error {
 			s.Left = append(s.Left, operator.PendingTransaction{ID: t.ID, Data: t.Data})
 			continue
 		}
-		err := tx.Commit(n.base.Op.Task.Context(), t)
+		err := n.w.Commit(n.base.Op.Task.Context(), t)
 		if err == nil {
 			continue
 		}
@@ -213,7 +155,7 @@ func (n *sinkOperator) reportNeedForCheckpoints() {
 	if n.base.Op.Checkpointing || !n.base.Endless {
 		return
 	}
-	early, _ := n.object.(earlyPublisher)
+	early := n.w.early
 	n.base.Runtime.Gauge("needsCheckpoints", func() float64 {
 		if early != nil && early.PublishesEarly() {
 			return 0
@@ -236,7 +178,7 @@ func (n *sinkOperator) refuseTransactions() error {
 
 // BorrowsRecords implements records.Borrower.
 func (n *sinkOperator) BorrowsRecords() bool {
-	return records.Borrows(n.w) || records.Borrows(n.object)
+	return records.Borrows(n.w.Writer) || records.Borrows(n.w.object)
 }
 
 // Watermark implements operator.Node.
@@ -257,9 +199,9 @@ func (n *sinkOperator) Idle() {
 
 // Latency implements operator.LatencyReceiver.
 func (n *sinkOperator) Latency(m *operator.LatencyMarker) {
-	if w, ok := n.object.(latencyWriter); ok {
+	if n.w.latency != nil {
 		n.base.Enter()
-		w.WriteLatency(m)
+		n.w.latency.WriteLatency(m)
 	}
 }
 
@@ -277,9 +219,9 @@ func (n *sinkOperator) flush() {
 }
 
 func (n *sinkOperator) stage() {
-	if n.stager != nil {
+	if n.w.Stager != nil {
 		n.base.Enter()
-		n.check(n.stager.Stage(func(staged []byte) { n.base.Emit(&staged, operator.NoTimestamp) }))
+		n.check(n.w.Stager.Stage(func(staged []byte) { n.base.Emit(&staged, operator.NoTimestamp) }))
 	}
 }
 
@@ -292,7 +234,7 @@ func (n *sinkOperator) End() {
 		n.base.out.Watermark(operator.MaxWatermark)
 		n.base.out.End()
 	}
-	if n.tx != nil {
+	if n.txs != nil {
 		if n.base.Op.Checkpointing {
 			return
 		}
@@ -311,45 +253,33 @@ func (n *sinkOperator) End() {
 // Passes implements operator.Passer. Who waits for others after the end goes on with that; all else was done before.
 func (n *sinkOperator) Passes() {
 	n.last = true
-	if _, ok := n.object.(patientWriter); ok {
+	if n.w.patient != nil {
 		n.finish()
 	}
 }
 
 func (n *sinkOperator) finish() {
-	if f, ok := n.w.(finisher); ok {
-		n.base.Enter()
-		if err := f.Finish(); err != nil {
-			n.base.Fail(err)
-		}
-	}
+	n.base.Enter()
+	n.check(n.w.Finish())
 }
 
 // BeforeBarrier implements operator.Forwarder: what came before a checkpoint does not come again.
 func (n *sinkOperator) BeforeBarrier() {
-	if (n.tx == nil || function.DefersRejections(n.base.Runtime)) && !n.last { // Finish follows the last Flush
+	if (n.txs == nil || function.DefersRejections(n.base.Runtime)) && !n.last { // Finish follows the last Flush
 		n.flush()
 		n.stage()
 	}
 }
 
-func (n *sinkOperator) prepare(checkpoint int64) (prepared []function.Prepared, err error) {
+func (n *sinkOperator) prepare(checkpoint int64) ([]function.Prepared, error) {
 	n.dirty = false
 	n.base.Enter()
-	if w, ok := n.tx.(checkpointPreparer); ok {
-		prepared, err = w.PrepareCheckpoint(checkpoint)
-	} else {
-		prepared, err = n.tx.Prepare()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("prepare: %w", err)
-	}
-	return prepared, nil
+	return n.w.Prepare(checkpoint)
 }
 
 // Snapshot implements operator.Snapshotter.
 func (n *sinkOperator) Snapshot(w snapshot.Writer, b *operator.Barrier) error {
-	if n.tx != nil {
+	if n.txs != nil {
 		prepared, err := n.prepare(b.ID)
 		if err != nil {
 			n.base.Fail(err) // another Prepare would not have what this one lost
@@ -359,21 +289,20 @@ func (n *sinkOperator) Snapshot(w snapshot.Writer, b *operator.Barrier) error {
 			return n.base.Failed("snapshot", err)
 		}
 		// A restore commits the stored transactions again, and their system may have forgotten them after a long time.
-		_, onDemand := n.object.(function.OnDemand)
 		stored := len(n.txs.all) > 0
-		n.base.Op.Services.Watch(func() bool { return !onDemand || stored || n.dirty })
+		n.base.Op.Services.Watch(func() bool { return n.w.onDemand == nil || stored || n.dirty })
 		n.stop = 0
 		if b.Kind.Stops() {
 			n.stop = b.ID
 		}
 	}
-	return function.Snapshot(n.base.Runtime, w, b, n.object)
+	return function.Snapshot(n.base.Runtime, w, b, n.w.object)
 }
 
 // CheckpointCompleted implements operator.Committer. While records come commits are made beside them; in the end the
 // task waits for them.
 func (n *sinkOperator) CheckpointCompleted(checkpoint int64) error {
-	if n.tx != nil {
+	if n.txs != nil {
 		n.txs.begin(checkpoint)
 		pending := maxPendingCommits
 		if n.last || n.stop != 0 && checkpoint >= n.stop {
@@ -383,12 +312,12 @@ func (n *sinkOperator) CheckpointCompleted(checkpoint int64) error {
 			return n.base.Failed(fmt.Sprintf("commit checkpoint %d", checkpoint), err)
 		}
 	}
-	return function.Completed(n.base.Runtime, checkpoint, n.object)
+	return function.Completed(n.base.Runtime, checkpoint, n.w.object)
 }
 
 // CheckpointAborted implements operator.Aborter. The transactions of the checkpoint wait for a later one.
 func (n *sinkOperator) CheckpointAborted(checkpoint int64) error {
-	return function.Aborted(n.base.Runtime, checkpoint, n.object)
+	return function.Aborted(n.base.Runtime, checkpoint, n.w.object)
 }
 
 // Uncommitted implements operator.Committer.
@@ -396,10 +325,10 @@ func (n *sinkOperator) Uncommitted() bool {
 	if !n.base.Op.Checkpointing {
 		return false
 	}
-	if p, ok := n.object.(patientWriter); ok && p.Unfinished() {
+	if n.w.patient != nil && n.w.patient.Unfinished() {
 		return true
 	}
-	if n.tx == nil {
+	if n.txs == nil {
 		return false
 	}
 	n.txs.forget()
@@ -408,14 +337,14 @@ func (n *sinkOperator) Uncommitted() bool {
 
 // Close implements operator.Lifecycle.
 func (n *sinkOperator) Close() error {
-	if n.w == nil {
+	if n.w.Writer == nil {
 		return nil
 	}
 	n.base.Enter()
 	if n.txs != nil {
 		n.txs.close()
-		if w, ok := n.object.(transactionAborter); ok {
-			n.txs.abortLast(w)
+		if n.w.aborter != nil {
+			n.txs.abortLast(n.w.aborter)
 		}
 	}
 	if err := n.w.Close(); err != nil {
