@@ -102,6 +102,8 @@ type subtask interface {
 	Tap(to core.VertexID, tap operator.Tap) (stop func())
 	TapOperator(op core.OperatorID, tap operator.Tap) (stop func())
 	TapSent(tapFor func(to core.VertexID) operator.Tap) (stop func())
+	// Rest reports whether the task waits. If so, it calls woken when it runs again.
+	Rest(woken func()) bool
 	Done() <-chan struct{}
 }
 

@@ -20,7 +20,7 @@ func (h *Host) rest(woken func()) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, task := range h.tasks {
-		if t, ok := task.(interface{ Rest(woken func()) bool }); !ok || !t.Rest(woken) {
+		if !task.Rest(woken) {
 			return false
 		}
 	}
