@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -68,7 +70,7 @@ func startOurs(ctx context.Context, s settings, sp spec) (*cluster, error) {
 	if s.onDisk {
 		conf += fmt.Sprintf("state.backend.type: pebble\ntaskmanager.memory.managed.size: %d mb\n", s.managed)
 	}
-	if err := os.WriteFile(filepath.Join(cl.dir, "flink-conf.yaml"), []byte(conf), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(cl.dir, "flink-conf.yaml"), lastOfEachKey(conf), 0o600); err != nil {
 		return nil, fmt.Errorf("write configuration: %w", err)
 	}
 	cl.daemon = func(name string, args ...string) *exec.Cmd {
@@ -81,6 +83,16 @@ func startOurs(ctx context.Context, s settings, sp spec) (*cluster, error) {
 		return cmd
 	}
 	return cl, cl.start(ctx, sp)
+}
+
+// lastOfEachKey lets a later line of a flat configuration replace an earlier one, since YAML forbids a repeated key.
+func lastOfEachKey(conf string) []byte {
+	lines := map[string]string{}
+	for line := range strings.SplitSeq(conf, "\n") {
+		key, _, _ := strings.Cut(line, ":")
+		lines[key] = line
+	}
+	return []byte(strings.Join(slices.Sorted(maps.Values(lines)), "\n") + "\n")
 }
 
 // checkpointing is the part of a configuration that both engines understand.
@@ -372,7 +384,7 @@ io.tmp.dirs: %s
 web.refresh-interval: 50
 `, ports[0], ports[1], ports[1], sp.slots, cmp.Or(sp.flinkMiB, 2048), sp.flinkManagedMiB, cl.dir) +
 		checkpointing(s, cl.dir) + sp.conf
-	if err := os.WriteFile(filepath.Join(cl.dir, "config.yaml"), []byte(conf), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(cl.dir, "config.yaml"), lastOfEachKey(conf), 0o600); err != nil {
 		return nil, fmt.Errorf("write configuration: %w", err)
 	}
 	logging, _ := filepath.Glob(filepath.Join(s.flinkHome, "conf", "log4j*.properties")) // the pattern is right
@@ -400,22 +412,9 @@ web.refresh-interval: 50
 	return cl, cl.start(ctx, sp)
 }
 
-// javaOptions are the lines of a configuration of Flink without which it does not run on Java 17.
+// javaOptions returns the setting without which Flink does not run on Java 17.
 func javaOptions(template []byte) string {
-	lines := strings.Split(string(template), "\n")
-	for i, l := range lines {
-		if strings.Contains(l, "all: --add-exports") && i >= 3 {
-			kept := lines[i-3 : i+1]
-			var b strings.Builder
-			for _, l := range kept {
-				if !strings.HasPrefix(l, "#") {
-					b.WriteString(l + "\n")
-				}
-			}
-			return b.String()
-		}
-	}
-	return ""
+	return "env.java.opts.all: " + string(regexp.MustCompile(`--add-exports.*`).Find(template))
 }
 
 // buildPeer compiles the workloads for Flink, once, and returns their jar.

@@ -7,4 +7,6 @@
 // state, failover, failover-state, backpressure, sync, restore, ha, churn or dashboard. peers/flink has the same workloads
 // for Flink, and oracle defines their input and correct results. Without -flink-home only flink-go runs. Each run adds
 // a JSON line to -out, and tables of medians and ratios go to standard output. docs/benchmarks.md has current figures.
+//
+// The workloads in Python get their clusters of both engines from `bench serve`; see serve.go.
 package main

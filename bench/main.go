@@ -175,6 +175,9 @@ func run(ctx context.Context, s settings, jobs []string) error {
 	if len(jobs) == 0 {
 		return errors.New("name workloads: " + workloads)
 	}
+	if jobs[0] == "serve" {
+		return serve(ctx, s, os.Stdin, os.Stdout)
+	}
 	for _, job := range jobs {
 		if !slices.Contains(strings.Fields(workloads), job) {
 			return fmt.Errorf("unknown workload %q: there are %s", job, workloads)

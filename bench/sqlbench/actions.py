@@ -38,7 +38,7 @@ def arguments(suite):
     p.add_argument("--memory", type=int, help="MiB for state on each TaskManager; in `cluster` Flink's default, 512")
     p.add_argument("--limit", type=float, default=1200, help="seconds after which `cluster` stops a job")
     p.add_argument("--results", type=Path, help="the file of `cluster` with finished runs; default: under --work")
-    p.add_argument("--port", type=int, default=18081, help="the first of seven ports for `cluster` and `curve`")
+    p.add_argument("--port", type=int, default=18081, help="the first of Kafka's three ports in `cluster`")
     p.add_argument("--fresh", action="store_true", help="one JVM per query, so that peak memory is the query's own")
     p.add_argument("--heap", default="8g", help="Flink's heap limit")
     p.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="a Flink setting")

@@ -8,7 +8,6 @@ import math
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
 import time
@@ -18,6 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import harness
 import sqlbench
 from local import cpu_seconds, family
 from sqlbench import Failed
@@ -27,7 +27,7 @@ MIB = 1 << 20
 LEAST_MEMORY = 8  # MiB; flink-go uses no less
 AMPLE_MEMORY = 1024
 STATE_BY_MEMORY = [0.25, 1, 2, 5, 10]
-PATIENCE = 600  # seconds for a cluster to start, and for a job to checkpoint or recover
+PATIENCE = 600  # seconds for a job to checkpoint or recover
 
 
 @dataclasses.dataclass
@@ -47,20 +47,15 @@ class Run:
 
 
 class Cluster(sqlbench.ScriptEngine):
-    """Local processes, of which a subclass gives the commands."""
+    """Runs scripts on a cluster that bench/serve.go starts and stops."""
 
     name: str
 
-    def __init__(self, suite: Any, args: argparse.Namespace, data: Path, memory: int, port: int):
+    def __init__(self, suite: Any, args: argparse.Namespace, data: Path, memory: int):
         super().__init__(suite, args, data)
-        self.home, self.port = args.work / f"cluster-{self.name}", port
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        self.home = args.work.resolve() / f"cluster-{self.name}"
         self.fail_after = 0  # exchanged records; 0 means that the next job keeps its TaskManagers
         self.settings = {
-            "jobmanager.rpc.address": "127.0.0.1", "jobmanager.bind-host": "127.0.0.1", "jobmanager.rpc.port": port + 1,
-            "rest.address": "127.0.0.1", "rest.bind-address": "127.0.0.1", "rest.port": port, "rest.bind-port": port,
-            "taskmanager.host": "127.0.0.1", "taskmanager.bind-host": "127.0.0.1",
-            "taskmanager.numberOfTaskSlots": -(-args.parallelism // TASK_MANAGERS),
             "taskmanager.memory.managed.size": f"{memory}m",
             "taskmanager.memory.process.size": f"{memory + 1600}m",
             "heartbeat.interval": "1 s",
@@ -69,60 +64,38 @@ class Cluster(sqlbench.ScriptEngine):
             "restart-strategy.fixed-delay.delay": "200 ms",
         }
 
-    def configure(self, directory: Path) -> None:
-        (directory / "config.yaml").write_text("".join(f"{key}: {value}\n" for key, value in self.settings.items()))
-
-    def daemon_command(self, role: str) -> list[str | Path]:
-        raise NotImplementedError
-
     def submit(self, script: Path) -> str:
         """Returns the ID of the job."""
         raise NotImplementedError
 
     def __enter__(self) -> "Cluster":
         shutil.rmtree(self.home, ignore_errors=True)
-        (self.home / "conf").mkdir(parents=True)
-        self.configure(self.home / "conf")
-        with contextlib.ExitStack() as on_failure:
-            on_failure.callback(self.close)
-            for name in "jobmanager", *self.task_managers():
-                self.start(name)
-            self.wait("the start", self.is_up)
-            on_failure.pop_all()
+        self.home.mkdir(parents=True)
+        (self.home / "flink-go").symlink_to(Path(shutil.which(harness.FLINK_GO) or harness.FLINK_GO).resolve())
+        self.server = subprocess.Popen(["go", "run", "-C", harness.ROOT, "./bench", "serve"],
+                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.request({"engine": self.name, "work": str(self.home), "taskManagers": TASK_MANAGERS,
+                      "slots": -(-self.args.parallelism // TASK_MANAGERS),
+                      "conf": "".join(f"{key}: {value}\n" for key, value in self.settings.items())})
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
     def close(self) -> None:
-        for name in list(self.processes):
-            self.kill(name)
+        self.server.communicate()
 
-    def task_managers(self) -> list[str]:
-        return [f"taskmanager-{n + 1}" for n in range(TASK_MANAGERS)]
-
-    def environment(self) -> dict[str, str]:
-        return {**os.environ, "FLINK_CONF_DIR": str(self.home / "conf"), "FLINK_LOG_DIR": str(self.home),
-                "FLINK_PID_DIR": str(self.home)}
-
-    def start(self, name: str) -> None:
-        (self.home / name).mkdir()
-        command = [*self.daemon_command(name.partition("-")[0]), "-D", f"io.tmp.dirs={self.home / name}"]
-        with open(self.home / f"{name}.log", "a") as log:
-            self.processes[name] = subprocess.Popen(command, env=self.environment(), stdin=subprocess.DEVNULL,
-                                                    stdout=log, stderr=log)
-
-    def kill(self, name: str) -> None:
-        """Ends a daemon and its workers, and deletes their local files."""
-        process = self.processes.pop(name)
-        for pid in family([process.pid]) if process.poll() is None else ():
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
-        process.wait()
-        shutil.rmtree(self.home / name, ignore_errors=True)
+    def request(self, message: object) -> None:
+        """Sends the harness a request, and notes what the cluster is afterwards."""
+        assert self.server.stdout
+        print(json.dumps(message), file=self.server.stdin, flush=True)
+        answer = json.loads(self.server.stdout.readline() or sys.exit(f"the cluster has failed; see {self.home}"))
+        self.address: str = answer["url"].removeprefix("http://")
+        self.pids: list[int] = answer["pids"]  # The JobManager comes first.
+        self.environment = {**os.environ, "FLINK_CONF_DIR": answer["dir"], "FLINK_LOG_DIR": answer["dir"]}
 
     def rest(self, path: str, method: str = "GET") -> Any:
-        request = urllib.request.Request(f"http://127.0.0.1:{self.port}{path}", b"{}" if method == "POST" else None,
+        request = urllib.request.Request(f"http://{self.address}{path}", b"{}" if method == "POST" else None,
                                          {"Content-Type": "application/json"}, method=method)
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as answer:
             return json.load(answer)
@@ -135,17 +108,17 @@ class Cluster(sqlbench.ScriptEngine):
     def wait(self, what: str, is_done: Callable[[], bool], pause: float = 0.1, patience: float = PATIENCE) -> None:
         deadline = time.monotonic() + patience
         while not is_done():
-            if ended := [name for name, process in self.processes.items() if process.poll() is not None]:
-                sys.exit(f"{ended[0]} has ended during {what}; see {self.home}")
+            if any(Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] == "Z" for pid in self.pids):
+                sys.exit(f"a daemon has ended during {what}; see {self.home}")
             if time.monotonic() > deadline:
                 sys.exit(f"{what} takes more than {patience} s; see {self.home}")
             time.sleep(pause)
 
     def cpu_seconds(self) -> float:
-        return cpu_seconds(*(process.pid for process in self.processes.values()))
+        return cpu_seconds(*self.pids)
 
     def rss(self) -> float:
-        stats = family([self.processes[name].pid for name in self.task_managers()])
+        stats = family(self.pids[1:])
         return sum(int(fields[21]) for fields in stats.values()) * os.sysconf("SC_PAGE_SIZE") / MIB
 
     def has_ended(self, job: str) -> bool:
@@ -172,10 +145,9 @@ class Cluster(sqlbench.ScriptEngine):
         self.wait("a checkpoint", lambda: self.has_ended(job) or checkpoints()["counts"]["completed"] > earlier)
         if self.has_ended(job):
             return None, None
-        restored, victim = checkpoints()["latest"]["completed"]["state_size"] / MIB, self.task_managers()[0]
+        restored = checkpoints()["latest"]["completed"]["state_size"] / MIB
         start = time.monotonic()
-        self.kill(victim)
-        self.start(victim)
+        self.request("replace a TaskManager")
         self.wait("the recovery", lambda: self.has_ended(job) or runs_again())
         seconds = time.monotonic() - start
         self.wait("the new TaskManager", self.is_up)
@@ -226,12 +198,9 @@ class Cluster(sqlbench.ScriptEngine):
 class FlinkGoCluster(Cluster):
     name = "flink-go"
 
-    def daemon_command(self, role: str) -> list[str | Path]:
-        return [os.environ.get("FLINK_GO", "flink-go"), role]
-
     def submit(self, script: Path) -> str:
-        done = subprocess.run([*self.daemon_command("sql"), "-m", f"127.0.0.1:{self.port}", "-d", "-f", script],
-                              env=self.environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True)
+        done = subprocess.run([harness.FLINK_GO, "sql", "-m", self.address, "-d", "-f", script],
+                              env=self.environment, stdin=subprocess.DEVNULL, capture_output=True, text=True)
         output = " ".join((done.stderr + done.stdout).split())
         ids = re.findall(r"\b[0-9a-f]{32}\b", output)
         if done.returncode or not ids:
@@ -243,9 +212,8 @@ class FlinkCluster(Cluster):
     name = "flink"
     client: sqlbench.FlinkRunner | None = None  # plans all jobs, because a new JVM would need many seconds for each
 
-    def configure(self, directory: Path) -> None:
-        for path in sqlbench.flink_home().glob("conf/log4j*"):
-            shutil.copy(path, directory)
+    def __init__(self, suite: Any, args: argparse.Namespace, data: Path, memory: int):
+        super().__init__(suite, args, data, memory)
         self.settings = {
             **self.suite.flink, **self.settings,
             "env.java.opts.all": " ".join(sqlbench.java_options()),
@@ -262,16 +230,14 @@ class FlinkCluster(Cluster):
             "metrics.fetcher.update-interval": "1 s",
             **dict(pair.split("=", 1) for pair in self.args.set),
         }
-        super().configure(directory)
-
-    def daemon_command(self, role: str) -> list[str | Path]:
-        return [sqlbench.flink_home() / f"bin/{role}.sh", "start-foreground"]
 
     def submit(self, script: Path) -> str:
         if not self.client or self.client.poll() is not None:
+            host, port = self.address.split(":")
             self.client = sqlbench.FlinkRunner(
-                {**self.settings, "execution.target": "remote"}, self.home / "client.log",
-                "-XX:TieredStopAtLevel=1", f"-Djava.io.tmpdir={self.home}", env=self.environment())
+                {**self.settings, "execution.target": "remote", "rest.address": host, "rest.port": port},
+                self.home / "client.log", "-XX:TieredStopAtLevel=1", f"-Djava.io.tmpdir={self.home}",
+                env=self.environment)
         return self.client.ask(script)
 
     def close(self) -> None:
@@ -299,10 +265,10 @@ def curve(suite: Any, args: argparse.Namespace) -> bool:
     print(f"{'query':6}{'memory MiB':>11}{'state/memory':>14}{HEADINGS}", flush=True)
     for query in args.queries or suite.queries():
         try:
-            with start(suite, argparse.Namespace(**{**vars(args), "interval": 1}), data, AMPLE_MEMORY, args.port) as c:
+            with start(suite, argparse.Namespace(**{**vars(args), "interval": 1}), data, AMPLE_MEMORY) as c:
                 state = c.time(query).state / TASK_MANAGERS
             for memory in dict.fromkeys(args.memory or max(round(state / n), LEAST_MEMORY) for n in STATE_BY_MEMORY):
-                with start(suite, args, data, memory, args.port) as cluster:
+                with start(suite, args, data, memory) as cluster:
                     run = cluster.measure(query)
                     figures = columns(args.size, run, cluster.check_recovery(query, run))
                 print(f"{query:6}{memory:11}{state / memory:14.1f}{figures}", flush=True)

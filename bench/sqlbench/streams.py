@@ -32,7 +32,7 @@ SINK = """'properties.bootstrap.servers' = '$BROKER', 'topic' = '$OUTPUT', 'valu
 
 class Comparison:
     def __init__(self, suite: Any, args: argparse.Namespace):
-        self.suite, self.args, self.broker = suite, args, f"127.0.0.1:{args.port + 4}"
+        self.suite, self.args, self.broker = suite, args, f"127.0.0.1:{args.port}"
         self.file = args.results or args.work / "results.jsonl"
         self.builds: dict[str, str] = {}
         self.clusters: dict[str, Cluster] = {}
@@ -94,8 +94,7 @@ class Comparison:
 
     def start(self, engine: str, query: str, data: Path) -> Cluster:
         """Starts a session cluster, and warms it up with a query."""
-        port = self.args.port + 2 * list(self.builds).index(engine)
-        cluster = self.running.enter_context(CLUSTERS[engine](self.suite, self.args, data, self.args.memory, port))
+        cluster = self.running.enter_context(CLUSTERS[engine](self.suite, self.args, data, self.args.memory))
         seconds = WARM_UP[engine] * self.args.warmup
         while cluster.cpu_seconds() < seconds:
             run = self.run(cluster, query, WARM_UP_LIMIT, is_checked=False)
@@ -161,7 +160,7 @@ def compare(suite: Any, args: argparse.Namespace) -> bool:
     with harness.workspace(), comparison.running:
         for size, *flags in dict.fromkeys(inputs.values()):  # a broker for each input, which bounds the disk space
             data = sqlbench.generate(suite, args, size, True, *flags)
-            with local.server("kafka", args.port + 4):
+            with local.server("kafka", args.port):
                 for table in filter(Path.is_dir, data.iterdir()):
                     comparison.topics("create", table.name, *sorted(table.iterdir()))
                 for query in inputs:
