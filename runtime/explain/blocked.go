@@ -69,9 +69,12 @@ func (f *Facts) barriersPass() bool {
 	})
 }
 
-func (f *Facts) backpressured() bool {
+// backpressured reports whether a subtask is backpressured and still sends records, or is so and sends none.
+func (f *Facts) backpressured(sending bool) bool {
 	return slices.ContainsFunc(f.Vertices, func(v Vertex) bool {
-		return slices.ContainsFunc(v.Subtasks, func(t Subtask) bool { return t.Held >= busy })
+		return slices.ContainsFunc(v.Subtasks, func(t Subtask) bool {
+			return t.Held >= busy && (t.RecordsOut > 0) == sending
+		})
 	})
 }
 

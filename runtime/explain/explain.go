@@ -102,6 +102,8 @@ const (
 	dominantShare = 0.4
 	// excessiveGC is the share of CPU time from which garbage collection counts as the cause.
 	excessiveGC = 0.35
+	// leastGCMillis is how many milliseconds of each second it must also take.
+	leastGCMillis = 100
 	// A subtask has a hot key if it gets this many times the mean input of its peers, and they have spare capacity.
 	skewed = 3
 	// Buffers are too small if they hold fewer than fewRecords records each, at manyBuffers or more per second.
@@ -236,7 +238,8 @@ func (f *Facts) keepsFailing() bool {
 	if f.Unchanged && f.FailedAt-f.FailedBefore < 2*time.Minute.Milliseconds() {
 		commits = false
 	}
-	return f.Restarts > 2 && f.Now-f.FailedAt < time.Minute.Milliseconds() && !commits
+	repeats := f.Restarts > 2 || f.FailedBefore > 0 && f.FailedAt-f.FailedBefore < time.Minute.Milliseconds()
+	return repeats && f.Now-f.FailedAt < time.Minute.Milliseconds() && !commits
 }
 
 // starting explains a job that has its slots while some of its subtasks read their state, or wait for others that do.
@@ -269,10 +272,15 @@ func starting(f *Facts) (Finding, bool) {
 	return found, true
 }
 
-// firstLine returns the start of the first line of s. The cause comes last, after the names of tasks and files.
+// firstLine returns the first line of s. A long one loses its middle, because the cause comes last, after the names of
+// tasks and files.
 func firstLine(s string) string {
-	line, _, _ := strings.Cut(clip.Prefix(s, 1000), "\n")
-	if line != s {
+	const half = 500
+	line, _, more := strings.Cut(s, "\n")
+	if len(line) > 2*half {
+		line = clip.Prefix(line, half) + " … " + line[len(clip.Prefix(line, len(line)-half)):]
+	}
+	if more {
 		line += " …"
 	}
 	return line
@@ -292,18 +300,23 @@ func bottleneck(f *Facts) (Finding, bool) {
 		found.Cause, found.Sentence = cause, fmt.Sprintf("%s holds the job back: ", v.Name)+fmt.Sprintf(format, args...)
 		return found, true
 	}
+	factor, hot := v.skew(at)
+	if hot {
+		found.Subtask, found.Metric, found.Value = at, "numRecordsInPerSecond", t.RecordsIn
+		return say(HotKey, "subtask %d gets %.0f times the records of the others, so some keys have "+
+			"far more than their share.", at, factor)
+	}
 	s := tally(f.Samples)
-	if gc := max(s.share(gcAssist), t.GC); s.share(gcAssist) >= dominantShare || t.GC >= excessiveGC {
+	// The collector can have most of the CPU time of a worker that hardly computes, and then it delays nothing.
+	waits := s.share(userWait, asyncWait, lockWait) >= dominantShare
+	if s.share(gcAssist) >= dominantShare || t.GC >= excessiveGC && t.GCMillis >= leastGCMillis && !waits {
+		gc := max(s.share(gcAssist), t.GC)
 		found.Metric, found.Value = "Status.JVM.GarbageCollector.All.TimeMsPerSecond", max(t.GCMillis, 1000*gc)
 		by := ""
 		if name := cmp.Or(topName(s.functions[gcAssist]), topName(s.functions[computing])); name != "" {
 			by = ", for what " + name + " allocates"
 		}
 		return say(GarbageCollection, "garbage collection takes %s of the time%s.", percent(gc), by)
-	}
-	if factor, ok := v.skew(at); ok {
-		found.Subtask, found.Metric, found.Value = at, "numRecordsInPerSecond", t.RecordsIn
-		return say(HotKey, "subtask %d gets %.0f times the records of the others, so some keys have far more than their share.", at, factor)
 	}
 	switch {
 	case s.share(snapshotting) >= dominantShare:
@@ -469,12 +482,18 @@ func stuck(f *Facts) (Finding, bool) {
 		found.Value, found.Since = 1, p.Trigger
 		found.Sentence = fmt.Sprintf("Checkpoint %d has been in progress for %s, which delays the commits of sinks: it waits for %s.",
 			p.ID, (time.Duration(p.Duration) * time.Millisecond).Round(time.Second), cmp.Or(p.WaitsFor, "its metadata to be written"))
-		if f.CheckpointDirectory != "" && (p.WaitsFor == "" || f.barriersPass()) {
+		_, lacksPublisher := publisher(f)
+		switch {
+		case lacksPublisher: // That finding comes first, and may be the reason.
+		case f.CheckpointDirectory != "" && (p.WaitsFor == "" || f.barriersPass()):
 			found.Cause = CheckpointStorage
 			found.Sentence += " No task is busy or backpressured, so the storage " + f.CheckpointDirectory +
 				" probably does not answer, or a sink does not finish its flush."
-		} else if f.backpressured() {
+		case f.backpressured(true):
 			found.Sentence += " Its barriers queue behind records; unaligned checkpoints let them overtake."
+		case f.backpressured(false):
+			found.Sentence += " Its barriers queue behind records that do not move. Check the operators downstream, " +
+				"and the network between the TaskManagers."
 		}
 	default:
 		return Finding{}, false

@@ -129,6 +129,9 @@ func publisher(f *Facts) (Finding, bool) {
 			why = fmt.Sprintf("its publisher %s is gone (%s)", s.Publisher, s.PublisherState)
 		}
 		found.Sentence = fmt.Sprintf("%s has read nothing from topic %q %s: %s.", op.Name, s.Topic, f.since(at), why)
+		if at > 0 && f.ago(at) < idleAfter { // Other connections may still deliver records.
+			found.Sentence = fmt.Sprintf("%s cannot read all of topic %q: %s.", op.Name, s.Topic, why)
+		}
 		return found, true
 	})
 }

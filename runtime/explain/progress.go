@@ -176,6 +176,10 @@ func noInput(f *Facts) (Finding, bool) {
 		}
 	}
 	found.Sentence = fmt.Sprintf("No source has read a record %s.", f.since(in.at))
+	if in.at == 0 && f.Failure != "" && f.ago(f.FailedAt) < time.Minute {
+		found.Sentence += fmt.Sprintf(" It restarted after a failure %s ago: %s.",
+			f.ago(f.FailedAt), firstLine(f.Failure))
+	}
 	if slices.ContainsFunc(f.Vertices, Vertex.timed) {
 		found.Sentence += " Watermarks advance only with records, so open windows and timers do not fire."
 	}

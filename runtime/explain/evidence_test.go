@@ -1,0 +1,70 @@
+package explain
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/flink-go/flink-go/core"
+)
+
+// In each case a symptom suggests a cause for which there is no evidence.
+func TestNoCauseIsNamedWithoutEvidence(t *testing.T) {
+	collects := func(f *Facts, millis float64) {
+		each(saturate(f, 1), func(t *Subtask) { t.GC, t.GCMillis = 0.72, millis }, 1)
+	}
+	hangs := func(f *Facts) {
+		f.CheckpointDirectory = "/checkpoints"
+		f.Pending = &Checkpoint{ID: 3, Trigger: now - 70_000, Duration: 70_000, Interval: 1000, WaitsFor: "work"}
+	}
+	for name, c := range map[string]struct {
+		change       func(*Facts)
+		cause        Cause
+		says, spares string
+	}{
+		"a function waits while the collector works": {func(f *Facts) {
+			collects(f, 900)
+			f.Samples = seen(true, mapper, "main.fetch:9", "time.Sleep:1")
+		}, SlowLookup, "main.fetch", "garbage"},
+		"the collector has most of very little CPU time": {
+			func(f *Facts) { collects(f, 30) }, BusyVertex, "is busy", "garbage"},
+		"a hot key allocates": {func(f *Facts) {
+			collects(f, 900)
+			f.Vertices[1].Subtasks[0].Busy, f.Vertices[1].Subtasks[0].RecordsIn = 0.1, 100
+		}, HotKey, "subtask 1", "garbage"},
+		"a long error": {func(f *Facts) {
+			f.Status, f.Failure = core.JobFailed, "write "+strings.Repeat("/földer", 300)+": no space left on device"
+		}, Ended, "no space left on device", strings.Repeat("/földer", 200)},
+		"a link carries nothing": {func(f *Facts) {
+			hangs(f)
+			each(f, func(t *Subtask) { t.Busy, t.Held, t.Idle, t.RecordsOut = 0, 1, 0, 0 }, 0)
+		}, CheckpointStuck, "network", "unaligned"},
+		"a checkpoint waits while the publisher is stopped": {func(f *Facts) {
+			hangs(f)
+			f.Vertices[0].Operators[0].Subscription = &Subscription{Topic: "orders"}
+		}, MissingPublisher, "its publisher is gone", "storage"},
+		"a part of a topic still arrives": {func(f *Facts) {
+			f.Vertices[0].Operators[0].Subscription = &Subscription{Topic: "orders", Publisher: "shop"}
+		}, MissingPublisher, "cannot read all", "has read nothing"},
+		"a source has failed twice": {func(f *Facts) {
+			f.Restarts, f.Failure, f.FailedAt, f.FailedBefore = 2, "refused", now-1000, now-5000
+		}, Failures, "refused", "No source"},
+		"a source has read nothing since it failed": {func(f *Facts) {
+			f.Restarts, f.Failure, f.FailedAt = 1, "refused", now-3000
+			each(f, func(t *Subtask) { t.InputAt, t.RecordsIn = 0, 0 }, 0)
+		}, NoInput, "after a failure 3s ago: refused", "Nothing holds"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := running()
+			c.change(f)
+			all := Findings(f)
+			if all[0].Cause != c.cause || !strings.Contains(all[0].Sentence, c.says) {
+				t.Errorf("got %+v, want %s with %q", all[0], c.cause, c.says)
+			}
+			for _, found := range all {
+				if strings.Contains(found.Sentence, c.spares) {
+					t.Errorf("%q has %q", found.Sentence, c.spares)
+				}
+			}
+		})
+	}
+}
