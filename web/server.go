@@ -196,6 +196,11 @@ func (s *Server) newMonitor() *monitor.Monitor {
 		Observed: func(job *graph.JobGraph, facts *explain.Facts) bool {
 			return s.autoscaler != nil && s.autoscaler.Observe(job, facts)
 		},
+		InputChanged: func(job core.JobID) {
+			if s.sql != nil {
+				s.sql.catalog.LookAt(job)
+			}
+		},
 	})
 }
 

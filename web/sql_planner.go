@@ -81,7 +81,7 @@ func newSQLService(s *Server, routes http.Handler) (*sqlService, error) {
 	sql.catalog = tablejobs.New(tablejobs.Config{
 		Registry: s.cfg.Registry, Dispatcher: s.cfg.Dispatcher, Client: client, Conf: c, Log: s.log, Plan: sql.jobGraph,
 		LatestCheckpoint: s.cfg.LatestCheckpoint, RemoveCheckpoints: s.cfg.RemoveCheckpoints,
-		Published: s.monitor.Published,
+		Published: s.monitor.Published, Input: s.monitor.Input,
 	})
 	sql.tables.Diagnose = sql.catalog.Diagnose
 	return sql, nil

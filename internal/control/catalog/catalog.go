@@ -107,6 +107,9 @@ type Run struct {
 	// Since is the time of the table's rows in milliseconds, while its job does not follow the input.
 	Since   int64  `json:"since,omitempty"`
 	Failing string `json:"failing,omitempty"` // the failure after which the job restarts again and again
+	// CutOff names the input that the running job has not reached since CutOffSince.
+	CutOff      string `json:"cutOff,omitempty"`
+	CutOffSince int64  `json:"cutOffSince,omitempty"`
 }
 
 // SavepointFolder is the folder, within the configured one, that tells the leader's savepoints from those of users.

@@ -1,6 +1,9 @@
 package catalog
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Staleness says why a table does not follow its sources. It is zero for one that does.
 type Staleness struct {
@@ -29,7 +32,8 @@ func (c *Catalog) Staleness(name string) (s Staleness) {
 			continue
 		}
 		s.Table, s.Why = name, name+" "+t.Run.Trouble()
-		if since := t.Run.Since; since != 0 && (s.Since == 0 || since < s.Since) {
+		since := cmp.Or(t.Run.CutOffSince, t.Run.Since)
+		if since != 0 && (s.Since == 0 || since < s.Since) {
 			s.Since = since
 		}
 	}
@@ -51,6 +55,8 @@ func (r *Run) Trouble() string {
 		return "keeps failing"
 	case r.Since != 0:
 		return "is restarting"
+	case r.CutOff != "":
+		return "is cut off from " + r.CutOff
 	default:
 		return ""
 	}

@@ -37,7 +37,7 @@ const (
 	noLoad        = 0.001
 )
 
-// Config is what a Monitor needs. All but MetricsOf, Registry, Probe and Observed must be set.
+// Config is what a Monitor needs. All but MetricsOf, Registry, Probe, Observed and InputChanged must be set.
 type Config struct {
 	Dispatcher   rpc.DispatcherGateway
 	TaskManagers func(context.Context) ([]*pb.TaskManagerInfo, error)
@@ -51,6 +51,9 @@ type Config struct {
 	// Observed gets each sample of a job, which it must not change. It must not block. It returns whether it
 	// needs samples of a job that rests too.
 	Observed func(*graph.JobGraph, *explain.Facts) bool
+	// InputChanged is called when the Input of a job has changed, and at each sample while that is lost. It must
+	// neither block nor call the Monitor.
+	InputChanged func(core.JobID)
 }
 
 // Monitor remembers the health and the recent load of running jobs.
@@ -116,6 +119,7 @@ type observed struct {
 	rest    float64 // see fetcher.rests; from before the sample
 
 	placement placement
+	input     Input
 }
 
 // Run samples all running jobs until ctx ends.
@@ -190,8 +194,10 @@ func (m *Monitor) Observe(ctx context.Context, id core.JobID) {
 	var marks []Vertex
 	var placed placement
 	var needed bool
+	var input Input
 	if j != nil {
 		facts := m.Facts(ctx, j)
+		input = m.Input(id).after(facts)
 		if m.cfg.Observed != nil {
 			needed = m.cfg.Observed(j.Graph, facts)
 		}
@@ -216,7 +222,10 @@ func (m *Monitor) Observe(ctx context.Context, id core.JobID) {
 	}
 	o.at, o.health, o.placement = m.cfg.Now(), health, placed
 	o.health.Time = o.at.UnixMilli()
-	o.still = len(marks) > 0 && !needed
+	if m.cfg.InputChanged != nil && input.Known && (input != o.input || input.Lost != "") {
+		m.cfg.InputChanged(id)
+	}
+	o.input, o.still = input, len(marks) > 0 && !needed && input.Lost == ""
 	for _, v := range marks {
 		o.add(v.ID, rest.VertexSample{Time: o.at.UnixMilli(), RecordsIn: v.RecordsIn,
 			RecordsOut: v.RecordsOut, Busy: v.Busy, Backpressured: v.Backpressured, Lag: v.Lag})

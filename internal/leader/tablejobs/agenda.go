@@ -71,6 +71,15 @@ func (a *agenda) isDue(id core.JobID) bool {
 	return a.due[id].IsZero()
 }
 
+// makeDue reports whether a job was left alone until now.
+func (a *agenda) makeDue(id core.JobID) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	_, waited := a.due[id]
+	delete(a.due, id)
+	return waited
+}
+
 // seen notes a look at a job that has led to nothing.
 func (a *agenda) seen(id core.JobID, runs bool) {
 	a.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/catalog"
+	"github.com/flink-go/flink-go/internal/leader/monitor"
 )
 
 // step is something that is done to the job of a table.
@@ -42,6 +43,8 @@ type job struct {
 	stranded  bool   // the leader could not recover it, so it has failed but keeps its topic
 	waiting   string // what it or its upgrade waits for
 
+	input monitor.Input
+
 	latest      string // its newest checkpoint or savepoint, or ""
 	isSavepoint bool
 	provisional bool   // that is not final
@@ -61,12 +64,15 @@ type job struct {
 type neighbors struct {
 	inputsChange  bool   // a table that it reads is being altered
 	readersChange bool   // so is one that reads it
+	staleInput    bool   // a table that it depends on does not follow its input
 	stalledInput  string // a sentence about a table that it depends on, which will not continue by itself
 }
 
 func neighborsOf(c *catalog.Catalog, name string) (n neighbors) {
 	for _, name := range c.Upstream(name) {
-		switch input := c.Find(name); {
+		input := c.Find(name)
+		n.staleInput = n.staleInput || input != nil && input.Run.Trouble() != ""
+		switch {
 		case input == nil:
 		case input.Run.Edit != nil:
 			n.inputsChange = true
@@ -236,7 +242,8 @@ func end(t *catalog.Table, j job) {
 		})
 	}
 	lost, storageIsBack := lostDuringEdit(r, j), awaitsStorage(r)
-	r.Directory, r.Failing, r.Since = "", "", cmp.Or(r.Since, j.asOf)
+	r.Directory, r.Failing, r.Since = "", "", cmp.Or(r.CutOffSince, r.Since, j.asOf)
+	r.CutOff, r.CutOffSince = "", 0
 	switch {
 	case lost:
 		r.Edit, r.From, r.Ended, r.Outdated = nil, "", catalog.Failed, "its job was lost during an edit"
@@ -331,8 +338,20 @@ func noteHealth(r *catalog.Run, j job) {
 		}
 	case j.runs:
 		r.Since, r.Failing = 0, ""
+		noteInput(r, j)
 	case j.down:
 		r.Since = cmp.Or(r.Since, j.asOf)
+	}
+}
+
+// noteInput stores that a running job is cut off, unless a table that it depends on already explains that.
+func noteInput(r *catalog.Run, j job) {
+	switch {
+	case !j.input.Known:
+	case j.input.Lost == "" || j.staleInput:
+		r.CutOff, r.CutOffSince = "", 0
+	default:
+		r.CutOff, r.CutOffSince = j.input.Lost, cmp.Or(r.CutOffSince, j.input.Since)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
+	"github.com/flink-go/flink-go/internal/leader/monitor"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/rpc"
 	"github.com/flink-go/flink-go/runtime/registry"
@@ -34,6 +35,8 @@ type Config struct {
 	Log        *slog.Logger
 	// Published returns the topic of a name as it is registered, if it is.
 	Published func(ctx context.Context, name string) ([]rest.Topic, error)
+	// Input says whether a job reaches its input. It may be nil.
+	Input func(core.JobID) monitor.Input
 	// Plan returns the graph of a job with some settings, and stores its program.
 	Plan func(context.Context, *sqljob.Spec, graph.Program) (*graph.JobGraph, error)
 	// LatestCheckpoint returns the newest one in the directory of a job, or "".
@@ -49,6 +52,8 @@ type Service struct {
 	wake  chan struct{}             // makes Run look again
 	left  chan struct{}             // does so for removeLeftovers
 
+	current atomic.Pointer[agenda] // of the latest Run
+
 	mu     sync.Mutex
 	latest stored // that was read
 }
@@ -59,6 +64,14 @@ func New(cfg Config) *Service {
 }
 
 func (s *Service) notify() { signal(s.wake) }
+
+// LookAt makes Run look at a job again, if it is that of a table. It does not block.
+func (s *Service) LookAt(job core.JobID) {
+	a := s.current.Load()
+	if a != nil && a.makeDue(job) {
+		s.notify()
+	}
+}
 
 func signal(wake chan<- struct{}) {
 	select {
@@ -156,7 +169,7 @@ func (s *Service) List(ctx context.Context, name string) (rest.Catalog, error) {
 			}
 			out.Status, out.Reason = statusOf(t.Run, j)
 			stale := c.Staleness(t.Name)
-			if stale.Table != t.Name {
+			if stale.Table != t.Name || t.Run.CutOff != "" {
 				out.Reason = sentences(out.Reason, stale.String())
 			} else if out.Status == "RUNNING" { // The catalog follows the job with a delay.
 				stale = catalog.Staleness{}
@@ -212,6 +225,7 @@ type runner struct {
 func (s *Service) Run(ctx context.Context) {
 	s.began.Store(new(time.Now()))
 	r := &runner{Service: s, attempts: map[string]*attempt{}, agenda: newAgenda()}
+	s.current.Store(r.agenda)
 	defer r.running.Wait()
 	if s.cfg.Registry != nil {
 		r.running.Go(func() { r.agenda.follow(ctx, s.cfg.Registry, s.notify) })
@@ -267,8 +281,12 @@ func (r *runner) round(ctx context.Context) (idle bool, err error) {
 		t := before.Tables[i]
 		a := r.attempts[t.Name]
 		idle = idle && rests(&t)
+		var input monitor.Input
+		if r.cfg.Input != nil {
+			input = r.cfg.Input(t.Run.Job)
+		}
 		var around neighbors
-		if t.Run.Edit != nil || t.Run.Want != "" || !t.Run.HasState() {
+		if t.Run.Edit != nil || t.Run.Want != "" || !t.Run.HasState() || input.Lost != "" {
 			around = neighborsOf(before.Catalog, t.Name)
 		}
 		if busy[t.Name] && interrupts(a.step, t.Run, around) {
@@ -282,7 +300,7 @@ func (r *runner) round(ctx context.Context) (idle bool, err error) {
 			err = errors.Join(err, unseen)
 			continue
 		}
-		j.neighbors = around
+		j.neighbors, j.input = around, input
 		var last outcome
 		if a != nil {
 			last = a.last
@@ -297,6 +315,9 @@ func (r *runner) round(ctx context.Context) (idle bool, err error) {
 			r.begin(ctx, t, j, step)
 		case rests(&t):
 			r.agenda.seen(t.Run.Job, j.runs)
+			if r.cfg.Input != nil && r.cfg.Input(t.Run.Job) != input { // A sample has come during this look.
+				r.LookAt(t.Run.Job)
+			}
 		}
 	}
 	if changed == nil {
