@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/flink-go/flink-go/api/job"
@@ -84,6 +85,19 @@ func ExampleMap() {
 	// Output:
 	// A
 	// B
+}
+
+func ExampleTryMap() {
+	execute(func(env *stream.Env) {
+		numbers := stream.TryMap(stream.From(env, collection.Of("1", "two", "3")), strconv.Atoi)
+		stream.To(numbers, stdio.Print)
+		rejected := stream.DeadLetters[string](numbers)
+		stream.To(stream.Map(rejected, func(l stream.Letter[string]) string { return "not " + l.Record }), stdio.Print)
+	})
+	// Unordered output:
+	// 1
+	// not two
+	// 3
 }
 
 type order struct {

@@ -21,6 +21,9 @@ func (s *Stream[T]) Map[U any](f func(T) U) *Stream[U] { return Map(s, f) }
 // MapRef is the function MapRef.
 func (s *Stream[T]) MapRef[U any](f func(*T) U) *Stream[U] { return MapRef(s, f) }
 
+// TryMap is the function TryMap.
+func (s *Stream[T]) TryMap[U any](f func(T) (U, error)) *Stream[U] { return TryMap(s, f) }
+
 // Filter is the function Filter.
 func (s *Stream[T]) Filter(keep func(T) bool) *Stream[T] { return Filter(s, keep) }
 

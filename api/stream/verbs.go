@@ -21,6 +21,20 @@ func MapRef[T, U any](s *Stream[T], f func(*T) U) *Stream[U] {
 	return (*Stream[U])(s.flow().Stateless("Map", f, operators.TypeOf[U](), operator.EmissionOne, create))
 }
 
+// TryMap is Map for a function that can fail: stream.TryMap(lines, strconv.Atoi). An error fails the attempt, unless
+// the operator has OnError or DeadLetters.
+func TryMap[T, U any](s *Stream[T], f func(T) (U, error)) *Stream[U] {
+	try := func(v *T, emit func(U)) error {
+		result, err := f(*v)
+		if err == nil {
+			emit(result)
+		}
+		return err
+	}
+	create := func(b *operators.Base) any { return operators.FlatMapRef(b, try) }
+	return (*Stream[U])(s.flow().Stateless("Map", f, operators.TypeOf[U](), operator.EmissionCounted, create))
+}
+
 // Filter keeps the records for which keep is true.
 func Filter[T any](s *Stream[T], keep func(T) bool) *Stream[T] {
 	create := func(b *operators.Base) any { return operators.Filter(b, keep) }
