@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"time"
 )
 
 // platform is what a program is built for.
@@ -49,7 +50,7 @@ func (p *program) build(ctx context.Context, to platform, errOut io.Writer) (str
 	}
 	var messages bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &messages, &messages
-	switch err := cmd.Run(); {
+	switch err := runCompiler(cmd, source, errOut); {
 	case errors.Is(err, exec.ErrNotFound):
 		return "", errors.New("the program is given as source, but there is no go command in PATH to build it with")
 	case err != nil:
@@ -61,6 +62,19 @@ func (p *program) build(ctx context.Context, to platform, errOut io.Writer) (str
 	}
 	p.built[to] = out
 	return out, nil
+}
+
+// runCompiler tells the user what they wait for, unless the build is quick.
+func runCompiler(cmd *exec.Cmd, source string, errOut io.Writer) error {
+	done := make(chan error, 1)
+	go func() { done <- cmd.Run() }()
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(3 * time.Second):
+		_, _ = fmt.Fprintf(errOut, "Compiling %s. The first build can take some minutes.\n", source)
+		return <-done
+	}
 }
 
 // cleanup removes the binaries that were built.

@@ -136,13 +136,7 @@ func newRoot(a *app) *cobra.Command {
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.Version = versionText()
 	root.Flags().BoolP("version", "v", false, "print the version")
-	root.AddCommand(
-		newInit(a), withSQLTest(a, newSQL(a)), newSQLJob(), newMirror(a), newMirrorJob(),
-		newRun(a), newInfo(a), newList(a), newCancel(a), newStop(a), newSavepoint(a), newCheckpoint(a), newRescale(a),
-		newUpgrade(a), newRollback(a), newApplication(a), newCheck(a), newTop(a), newExplain(a),
-		newState(a), newTap(a), newTopics(a), newDrain(a),
-		newCluster(a), newRegistry(a), newCerts(a), newDashboard(a), newConfig(a), newLogs(a), newVersion(a), newJobManager(a), newTaskManager(a),
-	)
+	addCommands(root, a)
 	a.completeJobs(root)
 	return root
 }
