@@ -274,14 +274,13 @@ func testOnlyBadRowsAreDeadLetters(t *testing.T) {
 func testLargeNumbersAreSearchedExactly(t *testing.T) {
 	table := "CREATE TABLE t (id DECIMAL(20, 0), wide DECIMAL(30, 0))" + inIndex(t, "large")
 	run(t, table+`INSERT INTO t SELECT CAST(s AS DECIMAL(20, 0)), CAST(s AS DECIMAL(30, 0))
-		FROM (VALUES ('18446744073709551615'), ('18446744073709551610')) AS v (s)`)
+		FROM (VALUES ('18446744073709551615'), ('18446744073709551610'), ('-1')) AS v (s)`)
 	search.Documents(t, "large")
-	for _, query := range []string{"id:18446744073709551615", "id:18446744073709551610",
-		"wide.keyword:18446744073709551610"} {
+	for _, query := range []string{"id.keyword:18446744073709551615", "id.keyword:18446744073709551610",
+		"wide.keyword:18446744073709551610", "id:%3C0"} {
 		got := search.Call(t, "GET /large/_count?filter_path=count&q="+query, "")
 		if got != `{"count":1}` {
 			t.Errorf("%s: got %s", query, got)
 		}
 	}
-	wantError(t, table+"INSERT INTO t VALUES (-1, -1)", "maps the field as double")
 }

@@ -135,8 +135,6 @@ func (w *writer) rejectAction(a *action, f *failure) error {
 	if f.mentions(keyFaults...) {
 		err = fmt.Errorf("%w; if a map has many keys, or keys with dots, write to a new index that maps it as "+
 			"flat_object (OpenSearch) or flattened (Elasticsearch)", err)
-	} else if f.mentions("of type [unsigned_long]") {
-		err = fmt.Errorf("%w; for negative or larger numbers, write to a new index that maps the field as double", err)
 	}
 	return w.reject(a.reject, err)
 }

@@ -1,7 +1,6 @@
 package elasticsearch
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -42,12 +41,12 @@ var (
 	// "double" becomes a float.
 	misguessed = map[string][]string{
 		"double": {"long", "double"}, "float": {"long"}, "text": {"date"}, "date": {"string", "date"},
-		"keyword": {"string"}, "binary": {"string", "date"}, "unsigned_long": {"long", "double"},
+		"keyword": {"string"}, "binary": {"string", "date"},
 	}
 	// poorer lists, by the wanted type, those that take its values but search or sum them less exactly.
 	poorer = map[string][]string{
 		"double": {"float", "half_float", "text"}, "long": {"float", "half_float", "text"}, "integer": {"text"},
-		"date": {"text"}, "unsigned_long": {"double", "float", "half_float", "text"},
+		"date": {"text"},
 	}
 )
 
@@ -92,13 +91,6 @@ func (c *client) extend(ctx context.Context, index string, more Field) error {
 		if err != nil {
 			return err
 		}
-		err = c.call(ctx, http.MethodPut, pathOf(index, "/_mapping"), body, nil)
-		if !failureOf(err).mentions("No handler for type [unsigned_long]") {
-			return err
-		}
-		c.log.Warn("the server is too old for unsigned_long, so searches compare only 15 digits of such fields",
-			"index", index)
-		body = bytes.ReplaceAll(body, []byte(`"type":"unsigned_long"`), []byte(`"type":"double"`))
 		return c.call(ctx, http.MethodPut, pathOf(index, "/_mapping"), body, nil)
 	}
 	err := put(more)

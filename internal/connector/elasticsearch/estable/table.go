@@ -103,9 +103,6 @@ func (t *table) Sink(bool) (*connect.Sink, error) {
 // times by the first format, and would print every optional part.
 const sqlTimes = "strict_date_optional_time||uuuu-MM-dd HH:mm:ss[.SSSSSS][.SSSSS][.SSSS][.SSS][.SS][.S][X]"
 
-// unsignedDigits is the precision of the DECIMAL that an unsigned 64-bit integer of Protobuf or MySQL becomes.
-const unsignedDigits = 20
-
 var kindTypes = map[types.Kind]string{
 	types.Boolean: "boolean", types.TinyInt: "byte", types.SmallInt: "short", types.Int: "integer", types.BigInt: "long",
 	types.Decimal: "double", types.Float: "float", types.Double: "double", types.Binary: "binary",
@@ -134,8 +131,6 @@ func (t *table) mappingOf(typ types.Type) elasticsearch.Field {
 		return t.objectOf(codec.FieldsOf(typ))
 	case typ.Kind == types.Decimal && typ.Scale == 0 && typ.Precision <= types.MaxShortDecimal:
 		return elasticsearch.Field{Type: "long"}
-	case typ.Kind == types.Decimal && typ.Scale == 0 && typ.Precision == unsignedDigits:
-		return elasticsearch.Field{Type: "unsigned_long"}
 	case typ.Kind == types.Decimal && typ.Scale == 0: // Only the subfield tells all such numbers apart.
 		return elasticsearch.Field{Type: "double", Fields: elasticsearch.Text.Fields}
 	case typ.IsTimestamp() && !t.format.ISO8601:
