@@ -45,6 +45,14 @@ func TestNoCauseIsNamedWithoutEvidence(t *testing.T) {
 		"a part of a topic still arrives": {func(f *Facts) {
 			f.Vertices[0].Operators[0].Subscription = &Subscription{Topic: "orders", Publisher: "shop"}
 		}, MissingPublisher, "cannot read all", "has read nothing"},
+		"nothing reaches one subtask": {func(f *Facts) {
+			f.Vertices[1].Subtasks[1] = Subtask{Idle: 1, Silent: 20_000, Measured: now, OutWatermark: now - 20_000}
+			each(f, func(t *Subtask) { t.InWatermark = now - 20_000 }, 2)
+		}, WatermarkStalled, "network", "WatermarkStrategy"},
+		"checkpoints fail after the job has recovered": {func(f *Facts) {
+			f.Restarts, f.Failure, f.FailedAt, f.LastCompleted = 5, "input/output error", now-41_000, now-30_000
+			f.Checkpoint = &Checkpoint{ID: 9, Trigger: now - 1000, Failed: "no mount"}
+		}, CheckpointFailure, "no mount", "input/output"},
 		"a source has failed twice": {func(f *Facts) {
 			f.Restarts, f.Failure, f.FailedAt, f.FailedBefore = 2, "refused", now-1000, now-5000
 		}, Failures, "refused", "No source"},

@@ -235,6 +235,7 @@ func status(f *Facts) (Finding, bool) {
 func (f *Facts) keepsFailing() bool {
 	c := f.Checkpoint
 	commits := c != nil && c.Failed == "" && c.Trigger > f.FailedAt
+	commits = commits || c != nil && c.Failed != "" && f.LastCompleted > f.FailedAt // It has another trouble now.
 	if f.Unchanged && f.FailedAt-f.FailedBefore < 2*time.Minute.Milliseconds() {
 		commits = false
 	}
@@ -443,6 +444,12 @@ func watermarkHolder(f *Facts, vertex, subtask int, ahead int64) (Finding, bool)
 	if quiet := f.ago(found.Since); quiet >= idleAfter {
 		if t.InputAt > 0 && v.usualPause(f.ago(f.started()), quiet) {
 			return Finding{}, false
+		}
+		if !v.makesWatermarks() && slices.ContainsFunc(v.Inputs, func(up int) bool { return f.Vertices[up].timed() }) {
+			found.Cause = WatermarkStalled
+			found.Sentence = fmt.Sprintf("%s has received no record for %s. Check the vertices before it, and the "+
+				"network between their TaskManagers.", start, quiet)
+			return found, true
 		}
 		found.Sentence = fmt.Sprintf("%s has had no record for %s and holds the watermark back. WatermarkStrategy.Idle sets "+
 			"how long it is waited for.", start, quiet)
