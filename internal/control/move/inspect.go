@@ -81,6 +81,9 @@ func (m *Move) withoutNewCheckpoint(job *Job) error {
 	case m.unfinished != nil:
 		return m.failure(core.Conflict,
 			fmt.Errorf("%w; the job's latest checkpoint is missing or not final", m.unfinished))
+	case job.Restores != Checkpoint{}: // Its user must not conclude that there is no state to lose.
+		return m.failure(core.Conflict, fmt.Errorf("nothing of it runs, and the snapshot that it will restore is no "+
+			"final checkpoint of its own: try again when it runs; it waits for %s", job.Waiting))
 	default:
 		return m.failure(core.Conflict,
 			fmt.Errorf("nothing of it runs, and it has no checkpoint to resume from; it waits for %s", job.Waiting))

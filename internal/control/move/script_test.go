@@ -109,6 +109,9 @@ func (a arguments) job() Job {
 		Status: core.JobRunning, Restarts: a.number("restarts", 0), Waiting: a["waits"],
 		Latest: a.checkpoint("latest"), Restores: a.checkpoint("latest"), Took: a.duration("took", "0s"),
 	}
+	if a["provisional"] != "" {
+		job.Restores = a.checkpoint("provisional")
+	}
 	task := Task{Name: "map (1/1)", State: core.ExecutionRunning, IO: core.IOMetrics{
 		RecordsIn: uint64(a.number("records", 0)), BusyMillis: a.duration("busy", "0s").Milliseconds(),
 		BackpressuredMillis: a.duration("backpressured", "0s").Milliseconds(),
