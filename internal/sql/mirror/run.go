@@ -14,6 +14,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats/changelog"
 	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
+	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 	"github.com/flink-go/flink-go/internal/sys/memory"
@@ -38,7 +39,7 @@ type change struct {
 // commit is what a table has been given between two checkpoints.
 type commit struct {
 	transactions []stream.Transaction
-	committer    stream.Transactional
+	committer    *operators.Resolved
 	done         chan struct{}   // closed when readers see it
 	covers       []chan struct{} // those of the earlier ones whose place it has taken
 
@@ -83,8 +84,8 @@ type run struct {
 	shape      *shape // nil until the table is fitted
 	mappers    map[dblog.Name]*mapper
 	host       *host
-	writer     stream.Writer[vector.Batch]
-	committer  stream.Writer[[]byte]
+	writer     *sinkWriter[vector.Batch]
+	committer  *sinkWriter[[]byte]
 	open, last *commit
 	owesMark   bool  // see tryMarkKeeping
 	idle       int   // in units of idleTime

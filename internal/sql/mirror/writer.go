@@ -14,6 +14,16 @@ import (
 	"github.com/flink-go/flink-go/internal/sys/retry"
 )
 
+// sinkWriter is a writer with the optional methods that the sink operator would call.
+type sinkWriter[T any] struct {
+	*operators.Resolved
+	Write func(*T) error
+}
+
+func resolveWriter[T any](w stream.Writer[T]) *sinkWriter[T] {
+	return &sinkWriter[T]{operators.Resolve(w), w.Write}
+}
+
 func (r *run) openSink() (*connect.Sink, error) {
 	if !r.m.target.IsLog {
 		return connect.OpenSink(r.shape.table, false)
@@ -53,14 +63,18 @@ func (r *run) openWriter() (err error) {
 	if err != nil {
 		return err
 	}
-	r.writer = w
+	r.writer = resolveWriter(w)
 	if staging, ok := w.(mirrortable.Committed); ok {
 		tables := int(r.m.count.Load())
 		if staging.Share(tables); r.committer == nil {
-			r.committer, err = staging.OpenCommitter(newHost(r.ctx, r.m.op, r.t.id).rt, tables)
+			committer, err := staging.OpenCommitter(newHost(r.ctx, r.m.op, r.t.id).rt, tables)
+			if err != nil {
+				return err
+			}
+			r.committer = resolveWriter(committer)
 		}
 	}
-	return err
+	return nil
 }
 
 // takeSession asks the idle writers of other tables to make room, if there is none.
@@ -87,19 +101,18 @@ func (r *run) takeSession() error {
 
 // drain makes the written rows durable.
 func (r *run) drain() error {
-	switch w := r.writer.(type) {
-	case nil:
+	w := r.writer
+	switch {
+	case w == nil:
 		return nil
-	case operators.Stager:
+	case w.Stager != nil:
 		var failed error
 		err := r.inTurn(r.m.stages, func(*turn) error {
-			return w.Stage(func(staged []byte) { failed = cmp.Or(failed, r.committer.Write(&staged)) })
+			return w.Stager.Stage(func(staged []byte) { failed = cmp.Or(failed, r.committer.Write(&staged)) })
 		})
 		return cmp.Or(err, failed)
-	case stream.Finisher: // It writes what it has held back, and can go on.
-		return cmp.Or(r.writer.Flush(), w.Finish())
-	default:
-		return r.writer.Flush()
+	default: // The writers of these targets can go on after Finish.
+		return cmp.Or(w.Flush(), w.Finish())
 	}
 }
 
@@ -149,13 +162,13 @@ func (r *run) seal(checkpoint int64) (c *commit, isSynced bool, err error) {
 	if c, r.open = r.open, nil; c != nil {
 		r.last, err = c, r.drain()
 	}
-	if committer, ok := r.committer.(stream.Transactional); ok && c != nil && err == nil {
+	if r.committer != nil && r.committer.Transactional() && c != nil && err == nil {
 		var all []stream.Prepared
-		all, err = committer.Prepare()
+		all, err = r.committer.Prepare(checkpoint)
 		for _, p := range all {
 			c.transactions = append(c.transactions, stream.Transaction{Checkpoint: checkpoint, Data: p.Data})
 		}
-		c.committer = committer
+		c.committer = r.committer.Resolved
 	}
 	return c, r.synced == r.wanted.Load(), err
 }
@@ -168,7 +181,9 @@ func (r *run) recommit(c *commit) error {
 	if err := r.openWriter(); err != nil {
 		return err
 	}
-	c.committer, _ = r.committer.(stream.Transactional)
+	if r.committer != nil {
+		c.committer = r.committer.Resolved
+	}
 	r.last = c
 	r.commits <- c
 	return nil
