@@ -85,7 +85,8 @@ func (f *runFlags) addShaping(c *cobra.Command) {
 // addRestore adds the flags that say where a job starts from.
 func (f *runFlags) addRestore(fl *pflag.FlagSet) {
 	fl.StringVarP(&f.savepoint, "fromSavepoint", "s", "", "restore from the savepoint or checkpoint at this `path`")
-	fl.BoolVarP(&f.allowNonRestored, "allowNonRestoredState", "n", false, "drop state of operators that the program no longer has")
+	fl.BoolVarP(&f.allowNonRestored, "allowNonRestoredState", "n", false,
+		"drop state that the program no longer has, and fields that the subscribers of its topics read")
 	fl.StringVar(&f.claimMode, "claimMode", "",
 		"no_claim (default) never deletes the savepoint; claim lets the job delete it once it is subsumed")
 	fl.StringVar(&f.claimMode, "restoreMode", "", "older name of --claimMode")

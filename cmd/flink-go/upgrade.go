@@ -35,7 +35,7 @@ type switchFlags struct {
 
 func (f *switchFlags) add(a *app, c *cobra.Command) {
 	c.Flags().BoolVarP(&f.AllowNonRestored, "allowNonRestoredState", "n", false,
-		"drop state that the program does not have, and let new SQL state start empty or miss some history")
+		"drop state and the fields that subscribers read, and let new SQL state start empty or miss some history")
 	c.Flags().BoolVarP(&f.detached, "detached", "d", false, "do not wait")
 	a.tells(c)
 }
