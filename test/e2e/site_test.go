@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"maps"
@@ -11,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/test/chaos/machine"
+	hosts "github.com/flink-go/flink-go/test/chaos/site"
 )
 
 // site is hosts that an operator sets up by the manual. Each has a mount namespace, in which the folder "local" is its
@@ -27,7 +26,7 @@ type site struct {
 	t       *testing.T
 	dir     string
 	ports   []int
-	holders []*exec.Cmd // keep the namespaces
+	hosts   []*hosts.Namespaces
 	daemons map[string]*exec.Cmd
 }
 
@@ -43,16 +42,10 @@ func newSite(t *testing.T) *site {
 	s.must(err)
 	t.Cleanup(s.close)
 	for host := range siteHosts + 1 {
-		holder := exec.Command("unshare", "-m", "sh", "-c",
-			`mkdir -p local shared conf $0/tmp $0/certs && mount --bind $0 local && echo && exec sleep 1d`,
-			fmt.Sprint("disk", host))
-		holder.Dir = s.dir
-		ready, err := holder.StdoutPipe()
+		spaces, err := hosts.NewNamespaces(s.dir,
+			fmt.Sprintf("mkdir -p local shared conf disk%d/tmp disk%[1]d/certs; mount --bind disk%[1]d local", host))
 		s.must(err)
-		s.must(holder.Start())
-		s.holders = append(s.holders, holder)
-		_, err = bufio.NewReader(ready).ReadByte()
-		s.must(err)
+		s.hosts = append(s.hosts, spaces)
 	}
 	return s
 }
@@ -71,9 +64,8 @@ func (s *site) close() {
 	for _, name := range slices.Sorted(maps.Keys(s.daemons)) {
 		s.stop(syscall.SIGTERM, name)
 	}
-	for _, holder := range s.holders {
-		_ = holder.Process.Kill()
-		_ = holder.Wait()
+	for _, host := range s.hosts {
+		host.Close()
 	}
 	logs, _ := filepath.Glob(s.path("*.log"))
 	for _, name := range logs {
@@ -103,12 +95,10 @@ func (s *site) threeJobManagers() string {
 
 // command is a line of the shell on a host, where $ID names the host's JobManager.
 func (s *site) command(ctx context.Context, host int, line string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "nsenter", "-m", "-t", strconv.Itoa(s.holders[host].Process.Pid),
-		"bash", "-ec", "cd $HOME; umask 077; "+line)
+	cmd := s.hosts[host].Command(ctx, "bash", "-ec", "umask 077; "+line)
 	cmd.Env = append(os.Environ(), "FLINK_CONF_DIR="+s.path("conf"), "HOME="+s.dir, "BIN="+binDir,
 		"PATH="+binDir+":"+os.Getenv("PATH"), fmt.Sprint("HOST=", host),
 		fmt.Sprint("ID=-Dhigh-availability.raft.id=jm", host))
-	cmd.WaitDelay = time.Second
 	return cmd
 }
 
