@@ -167,12 +167,8 @@ ui-check: ## web/ui/src type-checks, and web/ui/dist is what it makes, and small
 
 # Longer campaigns
 
-chaos: ## Real processes among faults for SECONDS (default 60), from SEED
-	go run ./test/chaos -seconds $(or $(SECONDS),60) $(if $(SEED),-seed $(SEED))
-
-chaos-ha: ## The long forms of the JobManager failover and partition tests, then chaos for SECONDS (default 300), from SEED
-	TEST_SIZE=release go test -tags e2e -count 1 -timeout 60m -v -run '^TestHA' ./test/e2e
-	go run ./test/chaos -seconds $(or $(SECONDS),300) $(if $(SEED),-seed $(SEED)) -faults kill-leader,stop-leader,end-leader,kill-jobmanager,kill-jobmanagers,kill-all,cut-jobmanager,cut-taskmanager,kill-worker,kill-taskmanager
+chaos: ## Generated operations and faults on real processes for ten minutes, or as the flags in CHAOS say (needs root)
+	go run ./test/chaos $(CHAOS)
 
 chaos-pipeline: ## A publisher and its subscriber, killed 200 times for each delivery
 	TEST_SIZE=release go test -tags e2e -count 1 -timeout 60m -v -run '^TestPipelineKills' ./test/e2e

@@ -1,10 +1,11 @@
-// Command chaos runs the audit program on a cluster of real processes while it kills, stops and starves them by a seeded
-// plan, and judges what the program committed (docs/design/failure-model.md). Rounds follow each other until the time is over: each
-// with another parallelism, backend and way of checkpoints.
+// Command chaos plays the operator and the outside world of a cluster of real processes, by a seeded history. It knows
+// the cluster only by its CLI and REST, and compares what jobs commit with a model. See docs/design/chaos.md.
 //
-//	go run ./test/chaos -seed 7 -seconds 120
+//	go run ./test/chaos -seed 7 -duration 10m
 //
-// The last line says what happened: faults injected, recoveries, records checked, lost, repeated. The exit code is 1 if
-// anything was lost, repeated or wrong, or if a round did not end; the output then names the command that repeats the
-// round's plan. What the machine does between two faults is not part of the plan, so a repetition is likely, not certain, to fail.
+// The command starts itself again in a sandbox for each run. There one goroutine is the operator, and owns the jobs and
+// tables. Each fault has a goroutine too, which touches only hosts. Start reading at run.go, and at the tables in
+// operations.go and faults.go.
+//
+// The folders machine, audit and ledger have the simpler cluster and job of handwritten tests and benchmarks.
 package main

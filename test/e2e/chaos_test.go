@@ -3,31 +3,30 @@
 package e2e
 
 import (
-	"context"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"testing"
-	"time"
 
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
+	hosts "github.com/flink-go/flink-go/test/chaos/site"
 )
 
-// TestChaos is a short run of the audit program among faults of real processes: what it commits is exact. `make chaos`
-// runs longer.
+// TestChaos plays a short generated history. `make chaos` plays long ones.
+//
+//ci:always
 func TestChaos(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(binDir, "chaos"), "-seed", "42", "-seconds", prereq.Size("12", "30"),
-		"-bin", binDir)
-	cmd.Env = append(cmd.Environ(), "TMPDIR="+t.TempDir())
-	out, err := cmd.CombinedOutput()
+	if err := hosts.Available(); err != nil {
+		prereq.Missing(t, err.Error())
+	}
+	out, err := exec.CommandContext(t.Context(), filepath.Join(binDir, "chaos"),
+		"-bin", binDir, "-seed", "2", "-rounds", "2", "-shorten", "0").CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !regexp.MustCompile(`faults injected [1-9].* lost 0, repeated 0, wrong 0`).Match(out) {
-		t.Error("no fault, or a result that is not exact")
+	if !regexp.MustCompile(`(?s) begins: .* [1-9]\d* records checked`).Match(out) {
+		t.Error("the history has no fault, or no output")
 	}
 }

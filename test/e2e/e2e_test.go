@@ -44,7 +44,7 @@ var furtherMains = []string{
 	"./test/e2e/programs/golden", "./test/e2e/programs/held", "./test/e2e/programs/accounts",
 	"./test/e2e/programs/hoard", "./test/e2e/programs/staged", "./test/e2e/programs/wide",
 	"./test/e2e/programs/backlog", "./test/e2e/programs/sums", "./test/e2e/programs/renames",
-	"./test/chaos", "./test/chaos/audit",
+	"./test/chaos", "./test/chaos/audit", "./test/chaos/generated",
 	"./test/differential", "./test/e2e/programs/fields",
 }
 

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/test/chaos/ledger"
@@ -21,8 +20,7 @@ import (
 type Audit struct {
 	ledger.Plan
 	Parallelism int
-	Rate        int           // records a second of each partition, 0: as fast as they are taken
-	Commit      time.Duration // that a commit takes; 0: it neither waits nor fails
+	Rate        int // records a second of each partition, 0: as fast as they are taken
 	Settings    []string
 	Pipeline    []string // flags of a job that is one end of a pipeline
 }
@@ -55,7 +53,7 @@ func (m *Machine) Run(ctx context.Context, a Audit, from, out string) (job strin
 	}
 	args = append(args, filepath.Join(m.bin, "audit"), "-out", m.Path(out), "-seed", strconv.FormatUint(a.Seed, 10),
 		"-partitions", strconv.Itoa(a.Partitions), "-records", strconv.FormatUint(a.Records, 10), "-keys", strconv.FormatUint(a.Keys, 10),
-		"-rate", strconv.Itoa(a.Rate), "-commit", a.Commit.String())
+		"-rate", strconv.Itoa(a.Rate))
 	return m.Submit(ctx, append(args, a.Pipeline...)...)
 }
 

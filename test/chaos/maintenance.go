@@ -1,0 +1,152 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/flink-go/flink-go/test/chaos/model"
+)
+
+func (r *run) drain(rng *rand.Rand) error {
+	n := oneOf(rng, r.taskManagers...)
+	for _, j := range r.jobs {
+		if j.Publish && !j.stoppedInCalm { // Its subscribers may be unable to move.
+			if err := r.resume(j); err != nil {
+				return err
+			}
+		}
+	}
+	if err := r.insist(r.trying("drain", n.Name), nil); err != nil {
+		return err
+	}
+	return r.insist(r.trying("drain", "--undo", n.Name), nil)
+}
+
+func (r *run) moveLeader(rng *rand.Rand) error {
+	n := oneOf(rng, r.jobManagers...)
+	return r.insist(r.trying("registry", "lead", n.Name), func() (bool, error) { return r.leader() == n, nil })
+}
+
+func (r *run) restartDaemon(rng *rand.Rand) error { return r.restart(oneOf(rng, r.nodes()...)) }
+
+func (r *run) restart(n *node) error {
+	return r.whileStopped([]*node{n}, syscall.SIGTERM, func() error { return nil })
+}
+
+// upgradeCluster replaces the old release on one host after the other. Jobs keep their binaries for now.
+func (r *run) upgradeCluster(*rand.Rand) error {
+	if r.programs == r.Bin {
+		return errSkipped
+	}
+	for _, n := range r.nodes() {
+		n.upgraded.Store(true)
+		if err := errors.Join(r.restart(n), r.awaitCluster()); err != nil {
+			return err
+		}
+	}
+	r.programs = r.Bin
+	return nil
+}
+
+func wipe(nodes []*node, joins bool) (err error) {
+	for _, n := range nodes {
+		n.joins.Store(joins)
+		err = errors.Join(err, n.Shell("rm -rf local/work; sync local"))
+	}
+	return err
+}
+
+// rejoin gives a JobManager an empty disk, and repeats a command until it is a member again.
+func (r *run) rejoin(n *node, args ...string) error {
+	nodes := []*node{n}
+	if err := r.whileStopped(nodes, syscall.SIGKILL, func() error { return wipe(nodes, true) }); err != nil {
+		return err
+	}
+	return r.await("remedy", func() error {
+		_, err := r.command(args...)
+		if err == nil {
+			return r.awaitCluster()
+		}
+		if r.clusterIsWhole() == nil { // Only the answer was lost.
+			return nil
+		}
+		return err
+	})
+}
+
+func (r *run) replaceMember(rng *rand.Rand) error {
+	n := oneOf(rng, r.jobManagers...)
+	return r.rejoin(n, "registry", "replace", n.Name)
+}
+
+func (r *run) readmitMember(rng *rand.Rand) error {
+	n := oneOf(rng, r.jobManagers...)
+	err := r.await("operation", func() error {
+		_, removeErr := r.command("registry", "remove", n.Name)
+		leader := r.leader()
+		if removeErr == nil || leader == nil {
+			return removeErr
+		}
+		members, err := r.members(leader)
+		if slices.ContainsFunc(members, func(m member) bool { return m.ID == n.Name }) {
+			return removeErr
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return r.rejoin(n, "registry", "add", fmt.Sprintf("%s@%[1]s:6124", n))
+}
+
+// recoverQuorum loses the disks of two JobManagers. It settles first, because the manual lets a survivor that has
+// missed changes of jobs refuse to continue them.
+func (r *run) recoverQuorum(rng *rand.Rand) error {
+	if err := r.settle(); err != nil {
+		return err
+	}
+	survivor := oneOf(rng, r.jobManagers...)
+	lost := slices.DeleteFunc(slices.Clone(r.jobManagers), func(n *node) bool { return n == survivor })
+	return r.rebuildRegistry(lost, survivor, "registry", "recover")
+}
+
+// restoreBackup loses the disks of all JobManagers, some checkpoints after a backup.
+func (r *run) restoreBackup(rng *rand.Rand) error {
+	const backup = "backup.zip"
+	defer os.Remove(backup)
+	if err := r.settle(); err != nil {
+		return err
+	}
+	if err := r.insist(r.trying("registry", "backup", backup), nil); err != nil {
+		return err
+	}
+	r.pause(between(rng, 0, 6*time.Second))
+	return r.rebuildRegistry(r.jobManagers, oneOf(rng, r.jobManagers...), "registry", "restore", backup)
+}
+
+func (r *run) rebuildRegistry(lost []*node, on *node, args ...string) error {
+	err := r.whileStopped(r.jobManagers, syscall.SIGKILL, func() error {
+		if err := wipe(lost, false); err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(r.ctx, r.scaled(patience))
+		defer cancel()
+		out, err := r.commandOn(ctx, on, args...).CombinedOutput()
+		r.log("%s$ flink-go %s\n%s", on, strings.Join(args, " "), out)
+		if err != nil {
+			return model.Violated("remedy", "%v: %v: %s", args, err, out)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return r.awaitCluster()
+}
