@@ -13,7 +13,7 @@ const (
 
 // computedNames has the parts from which a program builds the names of variables, all in the form of asName.
 type computedNames struct {
-	prefixes []string // each variable that begins with one is meant for the program
+	prefixes []string // each variable that begins with one may be meant for the program
 	keys     []string // the ends of names
 	bare     bool     // a key alone is a name too
 	// mentions begin with a constant of the program. They are empty unless it computes names.
@@ -52,8 +52,12 @@ func (s *scan) computedNames(readers map[uint64]bool) (c computedNames) {
 		computes, c.bare = true, !s.links(viper+"(*Viper).SetEnvPrefix")
 		getters := s.named(viper+"Get", viper+"(*Viper).Get", viper+"SetDefault", viper+"(*Viper).SetDefault",
 			viper+"(*Viper).IsSet", viper+"(*Viper).BindPFlag", viper+"(*Viper).BindFlagValue")
+		spell := strings.ToUpper
+		if s.links(viper + "(*Viper).SetEnvKeyReplacer") {
+			spell = asName
+		}
 		for _, key := range s.arguments(getters) {
-			c.keys = append(c.keys, asName(key))
+			c.keys = append(c.keys, spell(key))
 		}
 	}
 	if computes || len(s.callsOf(s.named(viper+"(*Viper).BindEnv", viper+"(*Viper).MustBindEnv"))) > 0 {
@@ -75,8 +79,7 @@ func (p *Program) Reads(name string) bool {
 		prefix, found := strings.CutSuffix(name, "_"+key)
 		return c.bare && name == key || !c.bare && found && c.isMentioned(prefix)
 	}
-	return slices.Contains(p.Names, name) || slices.ContainsFunc(c.keys, builds) ||
-		slices.ContainsFunc(c.prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	return slices.Contains(p.Names, name) || slices.ContainsFunc(c.keys, builds)
 }
 
 // ofSession are the first words of variables that a login or a tool sets.
@@ -86,5 +89,7 @@ var ofSession = strings.Fields(
 // MayRead reports whether the program computes names, and has a constant that begins with the first word of this one.
 func (p *Program) MayRead(name string) bool {
 	word, _, _ := strings.Cut(name, "_")
-	return !slices.Contains(ofSession, word) && p.computed.isMentioned(word)
+	begins := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	return slices.ContainsFunc(p.computed.prefixes, begins) ||
+		!slices.Contains(ofSession, word) && p.computed.isMentioned(word)
 }

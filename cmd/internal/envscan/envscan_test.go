@@ -46,8 +46,8 @@ func TestComputedNamesAndFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
-		"SHOP_PORT": "reads", "SHOP_DB_HOST": "reads", "SHOP_MIN_AMOUNT": "reads", "LIMIT_EU": "reads", "SHARD_3": "reads",
-		"SHOP_OTHER": "may read", "FROM_TABLE": "may read",
+		"SHOP_PORT": "reads", "SHOP_DB_HOST": "reads", "SHOP_MIN_AMOUNT": "reads",
+		"LIMIT_EU": "may read", "SHARD_3": "may read", "SHOP_OTHER": "may read", "FROM_TABLE": "may read",
 		"PORT_OF_CALL": "may read", "KUBERNETES_SERVICE_PORT": "", "USER": "", "JAVA_HOME": "",
 	} {
 		got := ""
