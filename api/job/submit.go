@@ -57,6 +57,19 @@ func (r *role) connect() (_ *rest.Client, options rest.Options, err error) {
 	return client, options, err
 }
 
+// passZone gives the workers the client's time zone. A path in TZ would mean another file on their machines.
+func passZone(g *graph.JobGraph, zone string) {
+	if _, err := time.LoadLocation(strings.TrimPrefix(zone, ":")); err != nil || zone == "" {
+		return
+	}
+	g.Program.Zone = zone
+	_, chosen := g.Program.Env["TZ"]
+	if g.Restore.Path != "" && !chosen { // A snapshot does not say in which zone it was computed.
+		g.Warnings = append(g.Warnings, "the job continues in this client's time zone, "+zone+": if its state has "+
+			"local times of another zone, start it again with --env TZ=Area/City")
+	}
+}
+
 // submit brings the job and this very binary to a JobManager, and follows the job unless that is not wanted.
 func submit(ctx context.Context, g *graph.JobGraph, r *role) (*Result, error) {
 	binary, err := os.Executable()
@@ -71,7 +84,7 @@ func submit(ctx context.Context, g *graph.JobGraph, r *role) (*Result, error) {
 	defer client.Close()
 	g.Program.Args, g.Program.Env, g.Program.Files = os.Args[1:], forwarded, sideFiles.all()
 	if filepath.Base(os.Args[0]) != sqljob.ProgramName { // A script carries its zone itself.
-		g.Program.Zone = os.Getenv("TZ")
+		passZone(g, os.Getenv("TZ"))
 	}
 	if dir, err := os.Getwd(); err == nil { // without it relative paths do not work there either
 		g.Program.Dir = dir

@@ -136,7 +136,8 @@ func (a *app) warnOfMachine(program *envscan.Program, binary string, environ []s
 				"it with job.ReadFile, which ships it with the job", name))
 		}
 	}
-	_, given := lookupEnv(environ, "TZ")
+	name, given := lookupEnv(environ, "TZ")
+	given = given && !filepath.IsAbs(strings.TrimPrefix(name, ":")) // Workers do not get a path.
 	zone, _ := time.Now().Zone()
 	if program.UsesCalendar && !given && zone != "UTC" {
 		a.warnOnce("local times are in " + zone + " here, but workers use the zone of their own machine: if results " +
