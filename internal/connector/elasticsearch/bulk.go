@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/flink-go/flink-go/internal/engine/drops"
 )
 
 // maxRivals is how often a write is repeated because other writers have changed its document.
@@ -28,7 +30,7 @@ var documentFaults = []string{
 var argumentFaults = []string{
 	tooManyFields, "Limit of mapping depth", "Limit of nested", "immense term", "DocValuesField", "startOffset must be",
 	"mapper [", "can't merge a non object mapping", "Field name [", "failed to parse", "data stream timestamp field",
-	"the document timestamp", "Error extracting",
+	"the document timestamp", "Error extracting", "Contexts are mandatory",
 }
 
 // blamesDocument also counts a document on which a processor of an ingest pipeline has failed.
@@ -97,6 +99,11 @@ func (w *writer) settle(i int, f *failure) (next int, _ error) {
 	}
 	if !w.Keyed && f.Status == http.StatusConflict && f.mentions("document already exists") {
 		w.rt.Counter("numDuplicateDocuments").Add(1) // The server has derived the ID from the row, and has it already.
+		if !w.warnedOfDuplicate {
+			w.warnedOfDuplicate = true
+			drops.Notice(w.rt.Log(), "rows are left out because the server has documents with their IDs: that is "+
+				"right after a restart, but otherwise the ID or the dimensions must cover more fields")
+		}
 		return -1, nil
 	}
 	if stored, ok := f.conflicting(); ok && a.rivals < maxRivals {

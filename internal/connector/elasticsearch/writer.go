@@ -87,6 +87,8 @@ type writer struct {
 	last        []int          // the last action of each document
 	places      map[string]int // in last, by action.address
 	size, limit int
+
+	warnedOfDuplicate bool
 }
 
 // action is one item of a bulk request.
