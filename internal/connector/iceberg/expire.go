@@ -53,9 +53,11 @@ const (
 	minSnapshotsProperty = "history.expire.min-snapshots-to-keep"
 )
 
-// isExpiredByCatalog is true in S3 Tables, which has a retention of its own but gives up on a table that sets one.
+// isExpiredByCatalog is true in S3 Tables, which has a retention of its own but gives up on a table that sets one,
+// or that has a tag or a second branch.
 func (t *Table) isExpiredByCatalog() bool {
-	return t.isInS3Tables() && t.Properties[maxAgeProperty] == "" && t.Properties[minSnapshotsProperty] == ""
+	return t.isInS3Tables() && len(t.Refs) <= 1 &&
+		t.Properties[maxAgeProperty] == "" && t.Properties[minSnapshotsProperty] == ""
 }
 
 // expiring applies the retention policy.
