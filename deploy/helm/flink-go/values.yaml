@@ -54,6 +54,8 @@ jobManager:
 
 taskManager:
   replicas: 1
+  # Set it to false if you have your own PodDisruptionBudget, because Kubernetes evicts no pod that has two.
+  disruptionBudget: true
   slots: 2
   resources:
     requests: {cpu: 2, memory: 2Gi}

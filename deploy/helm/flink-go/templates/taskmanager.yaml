@@ -14,7 +14,7 @@ spec:
   selector:
     matchLabels: {{- include "flink-go.selector" $role | nindent 6 }}
   template: {{- include "flink-go.pod" $role | nindent 4 }}
-{{- if gt (int .Values.taskManager.replicas) 1 }}
+{{- if and (gt (int .Values.taskManager.replicas) 1) (ne (toString .Values.taskManager.disruptionBudget) "false") }}
 ---
 # An upgrade of the nodes evicts one TaskManager at a time, so that its jobs can move to the others.
 apiVersion: policy/v1
