@@ -64,7 +64,7 @@ func (w *whole) checkServer(ctx context.Context, conn *pgx.Conn) error {
 	}
 	replication, err := w.config.connectReplication(ctx, tableApplication)
 	if sqlState(err) == noPrivilege {
-		return fmt.Errorf("%w: run ALTER ROLE with REPLICATION for the user", err)
+		return fmt.Errorf("%w: run ALTER ROLE with REPLICATION for the user, or on RDS GRANT rds_replication", err)
 	}
 	if err != nil {
 		return err
