@@ -30,7 +30,6 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/graph/snapshot"
-	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/internal/testkit/simtest"
 	pb "github.com/flink-go/flink-go/rpc/proto"
