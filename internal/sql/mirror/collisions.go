@@ -89,8 +89,8 @@ func (c *comparison) confirmCollision(key []byte) error {
 	if err != nil || hasLeft {
 		return err
 	}
-	return fmt.Errorf("%w, because several rows of the source have %s: change all but one, or %s, and drop the table "+
-		"in the target", errCollision, c.shape.showKey(string(key)), collisionRemedy(c.inputs))
+	return fmt.Errorf("%w, because several rows of the source have %s: change all but one, or %s, and rename or drop "+
+		"the table in the target", errCollision, c.shape.showKey(string(key)), collisionRemedy(c.inputs))
 }
 
 func collisionRemedy(inputs []*input) string {

@@ -19,8 +19,8 @@ const (
 	hiddenHazard    = "it misses the cascades through %s, whose foreign keys the user cannot see: GRANT SELECT ON %[1]s"
 	collisionHazard = "its keys can collide, and one row then replaces another until the mirror reads the table again " +
 		"and fails it: "
-	collationRemedy = "give its key the type of the source's and a binary collation without padding, or drop the table " +
-		"in the target"
+	collationRemedy = "give its key the type of the source's and a binary collation without padding, or rename or drop " +
+		"the table in the target"
 )
 
 // hazardsOf returns the ways in which a live table can mislead its readers. foldsKeys is that of its shape.
