@@ -64,6 +64,56 @@ func TestNoJobWritesItsSourceInPostgreSQL(t *testing.T) {
 	other.awaitEqual("TABLE t", "VALUES (1)")
 }
 
+func TestMirrorSparesASourceBehindItsTarget(t *testing.T) {
+	db := newDatabase(t, `CREATE SCHEMA o; CREATE TABLE o.parent (id int PRIMARY KEY);
+		CREATE TABLE o.top (id int PRIMARY KEY); CREATE TABLE o.restricted (id int PRIMARY KEY);
+		CREATE TABLE o.middle (id int PRIMARY KEY REFERENCES o.top ON DELETE CASCADE);
+		CREATE TABLE t (id int PRIMARY KEY REFERENCES o.middle ON DELETE CASCADE, r int REFERENCES o.restricted)
+			INHERITS (o.parent);
+		CREATE VIEW o.near AS TABLE t; CREATE VIEW o.far AS TABLE o.near;
+		CREATE FOREIGN DATA WRAPPER w; CREATE SERVER s FOREIGN DATA WRAPPER w;
+		CREATE FOREIGN TABLE o.remote (id int) SERVER s;
+		INSERT INTO o.top VALUES (1); INSERT INTO o.middle VALUES (1); INSERT INTO t VALUES (1)`)
+	into := func(table string) []string {
+		return []string{
+			db.mirrored("t"), "transform: [{source-table: public.t, filter: id < 0}]",
+			"route: [{source-table: public.t, sink-table: o." + table + "}]",
+			"sink: {type: postgres, existing-rows: replace, username: postgres, password: dummy, " +
+				"url: 'jdbc:postgresql://localhost:" + postgresPort + "/" + db.name + "?sslmode=disable'}",
+		}
+	}
+	for table, want := range map[string]string{
+		"parent": ownSource, "top": ownSource, "far": ownSource, "remote": "foreign table", "restricted": "", "fresh": "",
+	} {
+		got := problemsOf(t, into(table)...)
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", table, got, want)
+		}
+	}
+	startMirror(t, into("far")...).await("o.far", hasFailed, ownSource)
+	db.awaitEqual("SELECT id FROM t", "VALUES (1)")
+}
+
+func TestMirrorSparesASourceBehindACascadeInMySQL(t *testing.T) {
+	for _, version := range mysqltest.Versions() {
+		t.Run(version, func(t *testing.T) {
+			server := mysqltest.Shared(t, version)
+			db := server.Database(t, `CREATE TABLE top (id INT PRIMARY KEY); CREATE TABLE restricted LIKE top;
+				CREATE TABLE middle (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES top (id) ON DELETE CASCADE);
+				CREATE TABLE t (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES middle (id) ON DELETE CASCADE,
+					FOREIGN KEY (id) REFERENCES restricted (id))`)
+			into := func(table string) string {
+				return problemsOf(t, mirroredMySQL(server, db.Name+".t"), intoMySQL(server),
+					"route: [{source-table: "+db.Name+".t, sink-table: "+db.Name+"."+table+"}]")
+			}
+			cascading, restricted := into("top"), into("restricted")
+			if !strings.Contains(cascading, ownSource) || restricted != "" {
+				t.Errorf("got %q with a cascade, and %q without one", cascading, restricted)
+			}
+		})
+	}
+}
+
 func intoMySQL(server *mysqltest.Server) string {
 	return "sink: {type: mysql, username: root, password: '', url: 'jdbc:mysql://localhost:" + server.Port +
 		"/other?useSSL=false'}"

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Identity is what a server says about itself.
@@ -45,6 +46,27 @@ func (c *Conn) WritesTo(ctx context.Context, own Identity, s Settings) (bool, er
 		return false, nil
 	}
 	return other.replicates(ctx, own.uuid)
+}
+
+// CascadesOf returns the database and the name of each table that foreign keys can change after a write to a table.
+func (c *Conn) CascadesOf(ctx context.Context, own Identity, schema, name string) ([][2]string, error) {
+	keys, err := c.Rows(ctx, `SELECT unique_constraint_schema, referenced_table_name, constraint_schema, table_name
+		FROM information_schema.referential_constraints
+		WHERE delete_rule IN ('CASCADE', 'SET NULL') OR update_rule IN ('CASCADE', 'SET NULL')`)
+	if err != nil {
+		return nil, fmt.Errorf("list the foreign keys: %w", err)
+	}
+	same := func(a, b string) bool { return a == b || own.FoldsNames && strings.EqualFold(a, b) }
+	reached := [][2]string{{schema, name}}
+	for i := 0; i < len(reached); i++ {
+		for _, key := range keys {
+			child := [2]string(key[2:])
+			if same(key[0], reached[i][0]) && same(key[1], reached[i][1]) && !slices.Contains(reached, child) {
+				reached = append(reached, child)
+			}
+		}
+	}
+	return reached[1:], nil
 }
 
 // seesLocksOf tells a server from its copies. The lock ends with the other session.

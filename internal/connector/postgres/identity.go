@@ -17,19 +17,34 @@ type Identity struct {
 	Database string
 	// Names has the schema and the name of the table, and of those of which it is a partition. It need not exist.
 	Names [][]string
+	// Reached has the tables that a write can change through views, rules, inheritance and cascading foreign keys.
+	Reached [][]string
+	// IsForeign says that one of those is a foreign table, whose server cannot be asked who it is.
+	IsForeign bool
 }
 
 const (
 	databaseQuery = `SELECT concat(pg_postmaster_start_time(), ' ', current_database())`
-	identityQuery = databaseQuery + `, array(
+	reachedTables = `WITH RECURSIVE reached(id) AS (SELECT to_regclass($1)::oid UNION SELECT next FROM reached, LATERAL (
+		SELECT refobjid FROM pg_rewrite r JOIN pg_depend ON classid = 'pg_rewrite'::regclass AND objid = r.oid
+			WHERE ev_class = id AND refclassid = 'pg_class'::regclass
+		UNION ALL SELECT inhrelid FROM pg_inherits WHERE inhparent = id
+		UNION ALL SELECT conrelid FROM pg_depend JOIN pg_constraint k ON classid = 'pg_constraint'::regclass AND objid = k.oid
+			WHERE refclassid = 'pg_class'::regclass AND refobjid = id AND confrelid = id
+				AND ARRAY[confdeltype, confupdtype] && '{c,n,d}') step(next)) `
+	identityQuery = reachedTables + databaseQuery + `, array(
 		SELECT ARRAY[nspname::text, relname::text] FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 			WHERE c.oid = ANY (to_regclass($1)::oid || array(SELECT relid::oid FROM pg_partition_ancestors(to_regclass($1))))
 		UNION ALL SELECT parts FROM parse_ident(CASE WHEN to_regclass($1) IS NULL THEN $1 END, false) parts
-			WHERE cardinality(parts) = 2)`
+			WHERE cardinality(parts) = 2), array(
+		SELECT ARRAY[nspname::text, relname::text] FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+			WHERE c.oid = ANY (array(SELECT coalesce(pg_partition_root(id)::oid, id) FROM reached)) AND relkind IN ('r', 'p')),
+		EXISTS (SELECT FROM reached JOIN pg_foreign_table ON ftrelid = id)`
 )
 
 func identityOf(ctx context.Context, conn *pgx.Conn, table string) (id Identity, _ error) {
-	if err := conn.QueryRow(ctx, identityQuery, table).Scan(&id.Database, &id.Names); err != nil {
+	err := conn.QueryRow(ctx, identityQuery, table).Scan(&id.Database, &id.Names, &id.Reached, &id.IsForeign)
+	if err != nil {
 		return id, fmt.Errorf("identify the server: %w", err)
 	}
 	return id, nil
