@@ -113,7 +113,7 @@ func Verify(was []Operator, job *graph.JobGraph) map[core.OperatorID]Verdict {
 	}
 	swapped := m.swaps()
 	for i, op := range m.now {
-		if m.doubts[i] == guessed {
+		if m.doubts[i] == guessed || m.hasMovedUp(i) {
 			verdicts[m.ids[i]] = uncertain(op.Name)
 		} else if verdicts[m.ids[i]].Refusal == "" {
 			verdicts[m.ids[i]] = Verdict{ByOrder: m.doubts[i] == byOrder, Swapped: swapped[i]}

@@ -83,6 +83,21 @@ func (m *matching) swaps() []bool {
 	return swapped
 }
 
+// hasMovedUp reports whether an operator is more like a namesake whose state is dropped than like the one whose state
+// it gets. That happens when the first of two in a row is removed, and consent to a drop must not cover it.
+func (m *matching) hasMovedUp(i int) bool {
+	if m.from[i] < 0 {
+		return false
+	}
+	old := m.was[m.from[i]]
+	if old.UID != "" && old.UID == m.now[i].UID {
+		return false
+	}
+	return slices.ContainsFunc(m.untaken(m.wasNamed[old.Name]), func(j int) bool {
+		return m.was[j].Stateful && traitsOf(m.now[i]).movedTo(traitsOf(m.was[j]), nil, traitsOf(old))
+	})
+}
+
 // markBranches marks the siblings at which the branches of two operators begin, if only their order tells them apart.
 func (m *matching) markBranches(a, b int, marks []bool) {
 	for m.doubts[a] == byOrder && m.doubts[b] == byOrder {
