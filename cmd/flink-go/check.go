@@ -129,6 +129,11 @@ func (a *app) check(ctx context.Context, f runFlags, from string, args []string,
 	if err != nil {
 		return err
 	}
+	if how.edit == nil {
+		for _, w := range job.Warnings {
+			a.warnOnce(w)
+		}
+	}
 	showsEdit := how.edit != nil && !how.asJSON // which says by itself what needs consent
 	terms := change.Terms{Consent: f.allowNonRestored || showsEdit, Halts: running}
 	verdict, err := change.Judge(meta.CheckpointMetadata, job, terms)
