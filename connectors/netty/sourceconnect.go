@@ -200,7 +200,8 @@ func (s *NettySource[T]) chooseDecoders(c *subscription.Conn) (err error) {
 		if st.Sealed && topicwire.MinNumber(st.Shares) >= st.Last {
 			continue
 		}
-		h.codecs[gate], err = s.decoderFor([]byte(cmp.Or(string(st.Schema), string(c.Schema))), st.Schema != nil)
+		schema := []byte(cmp.Or(string(st.Schema), string(c.Schema)))
+		h.codecs[gate], err = s.decoderFor(schema, c.Schema, st.Schema != nil)
 		if err != nil {
 			return err
 		}
@@ -208,8 +209,8 @@ func (s *NettySource[T]) chooseDecoders(c *subscription.Conn) (err error) {
 	return nil
 }
 
-// decoderFor returns a reader for records in the publisher's schema.
-func (s *NettySource[T]) decoderFor(schema []byte, earlier bool) (r codec.Reader[T], err error) {
+// decoderFor returns a reader for records in the publisher's present schema, or in an earlier one.
+func (s *NettySource[T]) decoderFor(schema, present []byte, earlier bool) (r codec.Reader[T], err error) {
 	published, err := contract.ParseType(schema)
 	if err != nil {
 		return nil, permanent("topic %q: %w", s.topic, err)
@@ -223,6 +224,13 @@ func (s *NettySource[T]) decoderFor(schema []byte, earlier bool) (r codec.Reader
 	record, err := codec.SchemaOf[T]()
 	if err != nil {
 		return nil, err
+	}
+	if earlier {
+		now, err := contract.ParseType(present)
+		if err != nil {
+			return nil, permanent("topic %q: %w", s.topic, err)
+		}
+		published.FollowRenames(now)
 	}
 	named := published.NamedFor(record)
 	if codec.SameLayout(named, record) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/engine/serde"
 	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
 
@@ -93,6 +94,12 @@ const howToConsent = "accept that with --allowNonRestoredState (execution.state-
 // no state keeps nothing for those that are away, so they do not hold it up.
 func (f *Findings) Publish(topic string, c *Contract, next *Type, restores bool) {
 	was, _ := ParseType(c.Type) // Without a type, no field is known to be taken away.
+	if was != nil && len(c.Subscribers) > 0 {
+		// This is no break, because a publisher may fill both fields until its subscribers have changed.
+		for _, tag := range serde.IgnoredTags(&was.Schema, &next.Schema) {
+			f.Warnings = append(f.Warnings, fmt.Sprintf("topic %q: subscribers may read the wrong field: %v", topic, tag))
+		}
+	}
 	for _, s := range c.Subscribers {
 		seen, reading, effect := next, s.Reading, "would read zero values"
 		switch {

@@ -151,3 +151,32 @@ func TestALargeContractKeepsAllSubscribers(t *testing.T) {
 		t.Errorf("%d bytes with %d subscribers, %v", len(value), len(got.Subscribers), err)
 	}
 }
+
+func TestEarlierRecordsFollowARename(t *testing.T) {
+	type read = []struct{ Cost int32 }
+	earlier := typeOf[[]line]()
+	earlier.FollowRenames(typeOf[[]struct {
+		Cost int32 `state:"was=Price"`
+	}]())
+	for _, r := range []*Reading{readingOf[read](), readingOf[[]struct{ Price int32 }]()} {
+		fields, lacked := Compare(earlier, r)
+		decoded := codec.Compatible(earlier.NamedFor(r.Record), r.Record)
+		if !slices.Equal(fields, []string{"Price"}) || lacked != nil || len(decoded.Dropped) != 1 {
+			t.Errorf("%s reads %q, lacks %q and skips %q", r.Record, fields, lacked, decoded.Dropped)
+		}
+	}
+}
+
+func TestATagWithoutEffectWarns(t *testing.T) {
+	c := Contract{Subscribers: []Subscriber{{Name: "billing", Reading: readingOf[line]()}}}
+	c.Type, _ = json.Marshal(typeOf[line]())
+	var f Findings
+	f.Publish("t", &c, typeOf[struct {
+		Item  string
+		Net   int32 `state:"was=Price"`
+		Price int32
+	}](), true)
+	if f.Breaks != nil || !strings.Contains(fmt.Sprint(f.Warnings), "has no effect") {
+		t.Errorf("got %+v", f)
+	}
+}

@@ -203,6 +203,24 @@ func sources(published, read []codec.Field, ofSQL bool) []int {
 	return from
 }
 
+// FollowRenames makes the fields of an earlier type also answer to the names that the publisher has given them since.
+func (t *Type) FollowRenames(present *Type) { followRenames(&t.Schema, &present.Schema) }
+
+func followRenames(earlier, present *codec.Schema) {
+	if earlier == nil || present == nil {
+		return
+	}
+	followRenames(earlier.Key, present.Key)
+	followRenames(earlier.Elem, present.Elem)
+	for j, i := range sources(earlier.Fields, present.Fields, false) {
+		if i >= 0 {
+			old, f := &earlier.Fields[i], present.Fields[j]
+			old.Was = slices.Concat(old.Was, f.Was, []string{f.Name})
+			followRenames(old.Type, f.Type)
+		}
+	}
+}
+
 // withoutFormerNames returns a copy for a subscriber that may not follow them.
 func (t *Type) withoutFormerNames() *Type {
 	text, _ := json.Marshal(t) // It has only strings, numbers and flags.

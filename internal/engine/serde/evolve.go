@@ -29,7 +29,8 @@ type Compatibility struct {
 	Refused []Change
 	// Dropped has the paths of the fields whose values are lost.
 	Dropped []string
-	// Suspected are those of them that look renamed or moved, because a field of their type is new.
+	// Suspected are those of them that look renamed or moved, because a field of their type is new, and the
+	// fields whose new tag has no effect.
 	Suspected []Change
 }
 
@@ -372,6 +373,7 @@ func (e *evolution) walkStruct(c *conversion, was, now *located, t reflect.Type,
 		e.refuse(path, `%v cannot become %v: no field is left of it; a field that has another name now says so with the tag state:"was=Old"`, was.s, now.s)
 		return
 	}
+	e.suspectIgnoredTags(was.s.Fields, now.s.Fields, to, path)
 	steps := make([]fieldStep, len(to))
 	moved := false
 	last := -1

@@ -47,7 +47,7 @@ func resembles(was, now *located) bool {
 	return len(trial.Refused) == 0 || was.s.String() == now.s.String()
 }
 
-// reportLosses sets Dropped and Suspected after a walk.
+// reportLosses adds the removed fields to Dropped and Suspected after a walk.
 func (e *evolution) reportLosses() {
 	for _, old := range e.removed {
 		e.Dropped = append(e.Dropped, old.path())
@@ -78,6 +78,31 @@ func (e *evolution) suspicion(old unmatched) string {
 		}
 	}
 	return ""
+}
+
+// suspectIgnoredTags reports each new tag that names a field whose values go to another. to is the result of match.
+func (e *evolution) suspectIgnoredTags(was, now []Field, to []int, path string) {
+	for j, f := range now {
+		source := slices.Index(to, j)
+		for i, old := range was {
+			if to[i] < 0 || to[i] == j || !slices.Contains(f.Was, old.Name) {
+				continue
+			}
+			if source >= 0 && slices.Contains(was[source].Was, old.Name) { // The tag tells of an earlier rename.
+				continue
+			}
+			e.Suspected = append(e.Suspected, Change{path + "." + f.Name, fmt.Sprintf(`its tag state:"was=%s" has no `+
+				"effect, because the field %s takes that place: give that field a new name and no tag, or remove this tag",
+				old.Name, now[to[i]].Name)})
+		}
+	}
+}
+
+// IgnoredTags returns the fields whose new tag has no effect. Both schemas must be valid.
+func IgnoredTags(was, now *Schema) []Change {
+	e := &evolution{}
+	e.walk(&located{s: was}, &located{s: now}, nil, now.String(), false)
+	return e.Suspected
 }
 
 // ForgetFormerNames removes them from a stored schema, to compare it as releases up to 0.6.0 read it.

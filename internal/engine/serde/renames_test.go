@@ -26,6 +26,16 @@ func TestSuspectedRenames(t *testing.T) {
 		})
 	}
 	orders, tagged := field("Orders", int32(0), ""), field("Count", int32(0), `state:"was=Orders"`)
+	reused := reflect.TypeFor[struct {
+		Kept   bool
+		Count  int32 `state:"was=Orders"`
+		Orders int32
+	}]()
+	widened := reflect.TypeFor[struct {
+		Kept   bool
+		Count  int64 `state:"was=Orders"`
+		Orders int32
+	}]()
 	for _, c := range []struct {
 		was, now reflect.Type
 		dropped  int
@@ -42,6 +52,9 @@ func TestSuspectedRenames(t *testing.T) {
 		{orders, field("List", node{}, ""), 1, "[]"},
 		{orders, tagged, 0, "[]"},
 		{tagged, orders, 0, "[]"},
+		{orders, reused, 0, "has no effect"},
+		{tagged, reused, 0, "[]"},
+		{reused, widened, 0, "[]"},
 	} {
 		for _, outer := range containers {
 			for _, inner := range containers {
