@@ -6,9 +6,14 @@ import (
 
 	"github.com/flink-go/flink-go/connectors/netty"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/testkit/simtest"
 )
 
-// These are the parts of TestSimulatedPipelines in which one job is idle, stopped or not yet there.
+// simulateIndependence runs the parts of TestSimulatedPipelines in which one job is idle, stopped or not yet there.
+func simulateIndependence(t *testing.T, seed uint64) {
+	simtest.Run(t, seed, func(t *testing.T) { simulateLateJoin(t, seed) })
+	simtest.Run(t, seed, func(t *testing.T) { simulateStop(t, seed) })
+}
 
 func (k *simTask) Watermark(ts int64) {
 	k.watermark.Store(ts)

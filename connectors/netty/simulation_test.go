@@ -55,8 +55,7 @@ func TestSimulatedPipelines(t *testing.T) {
 		seed := *first + uint64(i)
 		if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			simtest.Run(t, seed, func(t *testing.T) { simulate(t, seed) })
-			simtest.Run(t, seed, func(t *testing.T) { simulateLateJoin(t, seed) })
-			simtest.Run(t, seed, func(t *testing.T) { simulateStop(t, seed) })
+			simulateIndependence(t, seed)
 		}) {
 			failed = append(failed, seed)
 		}

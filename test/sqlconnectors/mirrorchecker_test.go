@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"testing"
 
-	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 )
 
 // This file judges a mirror from outside. It reads both sides through database/sql, and uses no code of flink-go.
+// MySQL's driver is registered already, because the connector imports it.
 
 // contents has the values of a table by id and column. It leaves out NULL.
 type contents map[string]map[string]string

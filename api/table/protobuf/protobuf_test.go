@@ -81,6 +81,13 @@ func TestFormatsWithSchemas(t *testing.T) {
 			"CREATE TABLE r (PRIMARY KEY (id) NOT ENFORCED)"+options+"SELECT * FROM r", "0,|1,a|2,null",
 		)
 	}
+	// A registry that cannot be opened is no fault of the keys, so they are not ignored.
+	keys := format("key.", "protobuf-confluent", "url", registry.URL()) + ", 'key.fields' = 'id', " +
+		"'key.protobuf-confluent.ignore-parse-errors' = 'true', " +
+		"'key.protobuf-confluent.bearer-auth.token' = '${file:" + t.TempDir() + "/missing}', " +
+		"'value.format' = 'raw', 'value.fields-include' = 'EXCEPT_KEY'"
+	c.expect(new(session.Script),
+		"CREATE TABLE k (id BIGINT, v BYTES)"+with("kafka", "pb", keys)+"SELECT id FROM k", "!is unavailable")
 }
 
 func TestEditsOfProtobufSchemas(t *testing.T) {

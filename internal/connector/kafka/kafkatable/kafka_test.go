@@ -19,7 +19,6 @@ import (
 	"github.com/flink-go/flink-go/internal/connector/kafka"
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/connect/connecttest"
-	_ "github.com/flink-go/flink-go/internal/sql/connect/protobuf"
 	"github.com/flink-go/flink-go/internal/sql/display"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
@@ -329,24 +328,20 @@ func TestIgnoringParseErrorsOfKeysAndValues(t *testing.T) {
 		t.Errorf("got %q, %v; want a row with a NULL key", got, err)
 	}
 	// The registry cannot be opened, which is no fault of the records.
-	for format, more := range map[string]string{
-		"avro-confluent": "", "protobuf-confluent": "key.protobuf-confluent.ignore-parse-errors=true",
-	} {
-		src, err := connect.OpenSource(connecttest.Table(connecttest.IDAndName[1:],
-			append(strings.Fields(base+more), "json.ignore-parse-errors=true", "key.format="+format,
-				"key."+format+".url=http://127.0.0.1:1",
-				"key."+format+".bearer-auth.token=${file:"+filepath.Join(t.TempDir(), "missing")+"}")...), []int{0})
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = job.Execute(t.Context(), "test", func(env *stream.Env) {
-			stream.To(stream.From(env, src.Source), func(*stream.RuntimeContext) (stream.Writer[vector.Batch], error) {
-				return connecttest.Collector{Add: func(*vector.Batch) {}}, nil
-			})
+	src, err := connect.OpenSource(connecttest.Table(connecttest.IDAndName[1:],
+		append(strings.Fields(base), "json.ignore-parse-errors=true", "key.format=avro-confluent",
+			"key.avro-confluent.url=http://127.0.0.1:1",
+			"key.avro-confluent.bearer-auth.token=${file:"+filepath.Join(t.TempDir(), "missing")+"}")...), []int{0})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = job.Execute(t.Context(), "test", func(env *stream.Env) {
+		stream.To(stream.From(env, src.Source), func(*stream.RuntimeContext) (stream.Writer[vector.Batch], error) {
+			return connecttest.Collector{Add: func(*vector.Batch) {}}, nil
 		})
-		if err == nil || !strings.Contains(err.Error(), "is unavailable") {
-			t.Errorf("without its registry, the job ends with %v", err)
-		}
+	})
+	if err == nil || !strings.Contains(err.Error(), "is unavailable") {
+		t.Errorf("without its registry, the job ends with %v", err)
 	}
 }
 
