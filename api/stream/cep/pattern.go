@@ -329,7 +329,9 @@ func (d *definition) complete() {
 }
 
 // takesAll reports whether no event can end a step.
-func takesAll(e pattern.Element) bool { return e.Greedy && e.Max < 0 && e.Inner == pattern.Relaxed && !e.Until }
+func takesAll(e pattern.Element) bool {
+	return e.Greedy && e.Max < 0 && e.Inner == pattern.Relaxed && !e.Until
+}
 
 // misplaced says what is wrong with a step after another. endless says that no step after it takes events, and that
 // there is no time limit.
