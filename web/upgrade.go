@@ -105,7 +105,14 @@ func (s *Server) droppedFields(ctx context.Context, running *graph.JobGraph, in 
 	if err != nil { // Mostly there is no previous version, which the Dispatcher then refuses.
 		return []string{"the job's warnings will tell whether its state loses fields: " + err.Error()}
 	}
-	return change.DroppedFields(running, next)
+	warnings := change.DroppedFields(running, next)
+	if len(in.GetJobGraph()) > 0 || s.cfg.Registry == nil {
+		return warnings
+	}
+	// The client of a rollback has no graph with which it could ask about the topics itself.
+	found, _ := s.contracts().Job(ctx, next, true) // The job's sources compare their fields in any case.
+	ofTopics, _ := found.Outcome(in.GetAllowNonRestored())
+	return append(warnings, ofTopics...)
 }
 
 func checkOutsideCatalog(job *graph.JobGraph) error {
