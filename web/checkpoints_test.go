@@ -260,9 +260,10 @@ func TestRescale(t *testing.T) {
 	if o, err := f.client.Rescaling(t.Context(), id, doneTrigger); err != nil || o.Status.ID != rest.Completed {
 		t.Errorf("%+v, %v", o, err)
 	}
-	if _, err := f.client.TriggerRescaling(t.Context(), id, 2); core.KindOf(err) != core.Conflict || !strings.Contains(err.Error(), "with parallelism 2 already") {
-		t.Errorf("%v", err)
+	if _, err := f.client.TriggerRescaling(t.Context(), id, 2); err != nil || !f.cluster.rescaled[1].GetUnchanged() {
+		t.Errorf("a rescale to the present parallelism: %v, %v", err, f.cluster.rescaled)
 	}
+	f.cluster.rescaled = f.cluster.rescaled[:1]
 	// The autoscaler of Flink's Kubernetes operator sets bounds per vertex. They must fit one job parallelism.
 	at, body := "/jobs/"+id.String()+"/resource-requirements", func(source, sink int) string {
 		return fmt.Sprintf(`{"%s":{"parallelism":{"lowerBound":1,"upperBound":%d}},"%s":{"parallelism":{"lowerBound":1,"upperBound":%d}}}`, sourceID, source, sinkID, sink)
