@@ -94,6 +94,32 @@ func TestMirrorSparesASourceBehindItsTarget(t *testing.T) {
 	db.awaitEqual("SELECT id FROM t", "VALUES (1)")
 }
 
+func TestMirrorSparesASourceThatComesBehindItsTarget(t *testing.T) {
+	db := newDatabase(t, `CREATE SCHEMA o; CREATE TABLE heir (id int PRIMARY KEY); INSERT INTO heir VALUES (1), (2);
+		CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE o.parted (id int PRIMARY KEY) PARTITION BY RANGE (id);
+		CREATE TABLE part PARTITION OF o.parted DEFAULT`)
+	into := func(table string) []string {
+		return []string{
+			db.mirrored("(t|heir|part)"),
+			"route: [{source-table: public.t, sink-table: o." + table + "}, " +
+				"{source-table: public.(heir|part), sink-table: o.$1}]",
+			"sink: {type: postgres, existing-rows: replace, username: postgres, password: dummy, " +
+				"url: 'jdbc:postgresql://localhost:" + postgresPort + "/" + db.name + "?sslmode=disable'}",
+		}
+	}
+	got := problemsOf(t, into("parted")...)
+	if !strings.Contains(got, ownSource) {
+		t.Errorf("a target with a captured partition: got %q", got)
+	}
+	m := startMirror(t, into("t")...)
+	m.await("o.t", isLive)
+	db.query("INSERT INTO t VALUES (1), (2)")
+	db.awaitEqual("SELECT id FROM o.t", "VALUES (1), (2)") // The session of the table is open now.
+	db.query("ALTER TABLE heir ADD FOREIGN KEY (id) REFERENCES o.t ON DELETE CASCADE; DELETE FROM t WHERE id = 1")
+	m.await("o.t", hasFailed, ownSource)
+	db.awaitEqual("SELECT id FROM heir", "VALUES (1), (2)")
+}
+
 func TestMirrorSparesASourceBehindACascadeInMySQL(t *testing.T) {
 	for _, version := range mysqltest.Versions() {
 		t.Run(version, func(t *testing.T) {

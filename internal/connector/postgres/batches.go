@@ -38,6 +38,7 @@ type Relation struct {
 	// KeepsRemoved says that a reader of changes skips deletes or TRUNCATE, so it need not stop at a dropped partition.
 	KeepsRemoved bool
 	Admit        Admission // may be nil
+	AdmitsAgain  bool      // before each batch with deletions
 }
 
 // Unchanged stands for a large value that an update has left as it was. No text of PostgreSQL has this byte.
@@ -47,7 +48,7 @@ func newRelationConfig[O ~func(*config)](r Relation, options []O) *config {
 	c := &config{
 		lateDSN: r.DSN, certificates: r.Certificates, table: r.Table, readerKey: r.Key, arrays: r.Arrays,
 		retries: r.Retries, keepsRows: r.KeepsRows, readers: r.Readers, allowsUnlogged: r.AllowsUnlogged,
-		keepsRemoved: r.KeepsRemoved, admit: r.Admit,
+		keepsRemoved: r.KeepsRemoved, admit: r.Admit, admitsAgain: r.AdmitsAgain,
 	}
 	c.tables = []*config{c}
 	var record []reflect.StructField

@@ -127,7 +127,7 @@ func (c *config) dial(ctx context.Context, params map[string]string) (*pgx.Conn,
 	if c.admit == nil {
 		return conn, nil
 	}
-	if err := c.admit(ctx, func() (Identity, error) { return identityOf(ctx, conn, c.table) }); err != nil {
+	if err := c.admitSession(ctx, conn); err != nil {
 		closeConn(ctx, conn)
 		return nil, err
 	}

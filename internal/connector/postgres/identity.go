@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"reflect"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -24,7 +25,8 @@ type Identity struct {
 }
 
 const (
-	databaseQuery = `SELECT concat(pg_postmaster_start_time(), ' ', current_database())`
+	// The start time is a number, because the sessions that compare it may have different time zones.
+	databaseQuery = `SELECT concat(extract(epoch FROM pg_postmaster_start_time()), ' ', current_database())`
 	reachedTables = `WITH RECURSIVE reached(id) AS (SELECT to_regclass($1)::oid UNION SELECT next FROM reached, LATERAL (
 		SELECT refobjid FROM pg_rewrite r JOIN pg_depend ON classid = 'pg_rewrite'::regclass AND objid = r.oid
 			WHERE ev_class = id AND refclassid = 'pg_class'::regclass
@@ -38,7 +40,8 @@ const (
 		UNION ALL SELECT parts FROM parse_ident(CASE WHEN to_regclass($1) IS NULL THEN $1 END, false) parts
 			WHERE cardinality(parts) = 2), array(
 		SELECT ARRAY[nspname::text, relname::text] FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-			WHERE c.oid = ANY (array(SELECT coalesce(pg_partition_root(id)::oid, id) FROM reached)) AND relkind IN ('r', 'p')),
+			WHERE c.oid = ANY (array(SELECT unnest(ARRAY[id, pg_partition_root(id)::oid]) FROM reached))
+			AND relkind IN ('r', 'p') ORDER BY c.oid),
 		EXISTS (SELECT FROM reached JOIN pg_foreign_table ON ftrelid = id)`
 )
 
@@ -48,6 +51,30 @@ func identityOf(ctx context.Context, conn *pgx.Conn, table string) (id Identity,
 		return id, fmt.Errorf("identify the server: %w", err)
 	}
 	return id, nil
+}
+
+// identityKey is that of the Identity with which a session was admitted, among the custom data of its connection.
+const identityKey = "identity"
+
+func (c *config) admitSession(ctx context.Context, conn *pgx.Conn) error {
+	var id Identity
+	err := c.admit(ctx, func() (_ Identity, err error) {
+		id, err = identityOf(ctx, conn, c.table)
+		return id, err
+	})
+	if err == nil {
+		conn.PgConn().CustomData()[identityKey] = id
+	}
+	return err
+}
+
+// admitAgain repeats the admission if the table leads to others than it did, as after a new foreign key.
+func (c *config) admitAgain(ctx context.Context, conn *pgx.Conn) error {
+	id, err := identityOf(ctx, conn, c.table)
+	if err != nil || reflect.DeepEqual(id, conn.PgConn().CustomData()[identityKey]) {
+		return err
+	}
+	return c.admitSession(ctx, conn)
 }
 
 // IsIn reports whether a relation is in the Database of an Identity.

@@ -234,6 +234,11 @@ func (u *upserter) Flush() error {
 
 // execute applies edits in one transaction.
 func (u *upserter) execute(edits []edit, r replay) (err error) {
+	if u.config.admitsAgain && slices.ContainsFunc(edits, func(e edit) bool { return e.clear || e.delete != nil }) {
+		if err := u.guard(func() error { return u.config.admitAgain(u.rt.Context(), u.conn) }); err != nil {
+			return err
+		}
+	}
 	for range deadlockTries {
 		var batch pgconn.Batch
 		if r.rollBack {

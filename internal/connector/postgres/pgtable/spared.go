@@ -14,6 +14,14 @@ import (
 
 func (d *database) spare(all []*connect.Captured) { d.Spared = all }
 
+// mirrorsPostgres reports whether the table is a mirror's target that could be in the database of its source.
+func (d *database) mirrorsPostgres() bool {
+	return slices.ContainsFunc(d.Spared, func(captured *connect.Captured) bool {
+		_, ok := captured.Source.(*cdc)
+		return ok && captured.Selects != nil
+	})
+}
+
 // admit refuses a session in which the table is one that the job captures. A mirror deletes rows by itself, so its
 // table must not lead to a captured one either.
 func (d *database) admit(ctx context.Context, identify func() (postgres.Identity, error)) error {
