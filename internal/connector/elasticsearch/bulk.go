@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/flink-go/flink-go/internal/engine/drops"
 )
 
 // maxRivals is how often a write is repeated because other writers have changed its document.
@@ -101,7 +99,7 @@ func (w *writer) settle(i int, f *failure) (next int, _ error) {
 		w.rt.Counter("numDuplicateDocuments").Add(1) // The server has derived the ID from the row, and has it already.
 		if !w.warnedOfDuplicate {
 			w.warnedOfDuplicate = true
-			drops.Notice(w.rt.Log(), "rows are left out because the server has documents with their IDs: that is "+
+			w.rt.Log().Warn("rows are left out because the server has documents with their IDs: that is " +
 				"right after a restart, but otherwise the ID or the dimensions must cover more fields")
 		}
 		return -1, nil

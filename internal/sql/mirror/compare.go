@@ -102,11 +102,12 @@ func (r *run) compareOnly(only *suspects, p purpose, covers int64) (*comparison,
 	err = r.do(func() error {
 		r.memory.Close()
 		r.touched, r.memory = nil, nil
-		if outcome != nil {
-			return nil
+		var unreleased error
+		if outcome == nil {
+			written = c.finish()
+			unreleased = c.releaseHeld()
 		}
-		written = c.finish()
-		return c.releaseHeld()
+		return unreleased
 	})
 	if err = cmp.Or(outcome, err); err != nil || written == nil {
 		return c, err

@@ -142,7 +142,7 @@ func (s *session) answer(ctx context.Context) error {
 	case tablewire.Marks:
 		err = s.listMarks(ctx)
 	case tablewire.Demand:
-		s.table.demandEpochs() //nolint:contextcheck // the task's context only leads to its port
+		s.table.demandEpochs()
 	case tablewire.Scan:
 		checkpoint, err = s.scan(ctx, func(_, rows []string) {
 			for _, row := range rows {

@@ -34,14 +34,14 @@ func New(dir string, names ...string) (*Site, error) {
 	}
 	s := &Site{dir: dir}
 	s.Shared = Disk{dir, "images/shared", "shared", s.Shell}
-	hostsFile := "127.0.0.1 localhost\n"
+	hostsFile := []byte("127.0.0.1 localhost\n")
 	for i, name := range names {
 		// RFC 2544 reserves these addresses for tests.
 		h := &Host{Name: name, dir: dir}
 		h.address, h.mac = fmt.Sprint("198.18.0.", i+1), fmt.Sprintf("02:00:00:00:01:%02x", i)
 		h.Disk = Disk{dir, "images/" + name, "local", h.Shell}
 		s.Hosts = append(s.Hosts, h)
-		hostsFile += h.address + " " + name + "\n"
+		hostsFile = fmt.Appendln(hostsFile, h.address, name)
 	}
 	// The machine's cgroups are hidden, because one that a program creates would outlive the sandbox.
 	err := s.Shell(fmt.Sprintf(`mkdir images local shared; mount -t tmpfs images images

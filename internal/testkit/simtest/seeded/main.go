@@ -46,7 +46,7 @@ func retake(now int64) uint32 {
 	{"runtime/proc.go", "newg.bubble = callergp.bubble", `newg.bubble = callergp.bubble
 		newg.wallOffset = callergp.wallOffset`},
 	{"runtime/time.go", "func time_runtimeNow() (sec int64, nsec int32, mono int64) {", wallClock},
-	{"runtime/time.go", "//go:linkname time_runtimeNano time.runtimeNano", swapWallOffset},
+	{"runtime/time.go", "//go:linkname time_runtimeNano time.runtimeNano", clockHook},
 	{"time/sleep.go", "func AfterFunc(d Duration, f func()) *Timer {", afterFunc},
 }
 
@@ -58,7 +58,7 @@ const wallClock = `func time_runtimeNow() (sec int64, nsec int32, mono int64) {
 		return wall / 1e9, int32(wall % 1e9), gp.bubble.now
 	}`
 
-const swapWallOffset = `//go:linkname time_swapWallOffset time.swapWallOffset
+const clockHook = `//go:linkname time_swapWallOffset time.swapWallOffset
 func time_swapWallOffset(offset *int64) (before *int64) {
 	gp := getg()
 	before, gp.wallOffset = gp.wallOffset, offset
@@ -67,17 +67,17 @@ func time_swapWallOffset(offset *int64) (before *int64) {
 
 //go:linkname time_runtimeNano time.runtimeNano`
 
-// afterFunc exports swapWallOffset, and gives the goroutine of a timer the clock of the one that has set it.
-const afterFunc = `//go:linkname swapWallOffset
-func swapWallOffset(offset *int64) *int64
+// afterFunc exports clockHook, and gives the goroutine of a timer the clock of the one that has set it.
+const afterFunc = `//go:linkname clockHook
+func clockHook(offset *int64) *int64
 
-func SwapWallOffset(offset *int64) *int64 { return swapWallOffset(offset) }
+func SwapWallOffset(offset *int64) *int64 { return clockHook(offset) }
 
 func AfterFunc(d Duration, call func()) *Timer {
-	offset := swapWallOffset(nil)
-	swapWallOffset(offset)
+	offset := clockHook(nil)
+	clockHook(offset)
 	f := func() {
-		swapWallOffset(offset)
+		clockHook(offset)
 		call()
 	}`
 
