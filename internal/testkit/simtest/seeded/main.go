@@ -67,17 +67,17 @@ func time_swapWallOffset(offset *int64) (before *int64) {
 
 //go:linkname time_runtimeNano time.runtimeNano`
 
-// afterFunc exports clockHook, and gives the goroutine of a timer the clock of the one that has set it.
-const afterFunc = `//go:linkname clockHook
-func clockHook(offset *int64) *int64
+// afterFunc exports swapWallOffset, and gives the goroutine of a timer the clock of the one that has set it.
+const afterFunc = `//go:linkname swapWallOffset
+func swapWallOffset(offset *int64) *int64
 
-func SwapWallOffset(offset *int64) *int64 { return clockHook(offset) }
+func SwapWallOffset(offset *int64) *int64 { return swapWallOffset(offset) }
 
 func AfterFunc(d Duration, call func()) *Timer {
-	offset := clockHook(nil)
-	clockHook(offset)
+	offset := swapWallOffset(nil)
+	swapWallOffset(offset)
 	f := func() {
-		clockHook(offset)
+		swapWallOffset(offset)
 		call()
 	}`
 
