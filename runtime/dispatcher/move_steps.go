@@ -116,7 +116,7 @@ func (d *Dispatcher) workOf(r *jobManagerRunner, mv *jobMove, step move.Step) st
 			if result.Slots, err = d.fixedSlots(ctx, spare); err == nil {
 				result.Job, err = inspect(ctx, master)
 			}
-			if err == nil && (mv.refill != nil || mv.from.Dormant || mv.route == move.Recover) {
+			if err == nil {
 				result.Job.Restores, err = master.RestorePoint(ctx)
 			}
 			if err == nil && d.cfg.Destination != nil {
