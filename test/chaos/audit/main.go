@@ -4,7 +4,9 @@
 package main
 
 import (
+	"context"
 	"encoding/binary"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -25,6 +27,7 @@ import (
 type options struct {
 	out     string
 	rate    float64
+	commit  time.Duration
 	publish string // topics
 	read    string
 	deliver string
@@ -42,6 +45,7 @@ func main() {
 	flag.Uint64Var(&p.Keys, "keys", 500, "keys")
 	flag.StringVar(&o.out, "out", "", "folder of the output")
 	flag.Float64Var(&o.rate, "rate", 0, "records a second of each partition; 0: as fast as they are taken")
+	flag.DurationVar(&o.commit, "commit", 0, "how long a commit takes; every other one also fails at first, with or without effect")
 	flag.StringVar(&o.publish, "publish", "", "topic to publish the counted records under, instead of any output")
 	flag.StringVar(&o.read, "read", "", "topic to read them from, instead of partitions")
 	flag.StringVar(&o.deliver, "deliver", string(netty.ExactlyOnce), "how they are delivered")
@@ -50,7 +54,7 @@ func main() {
 	flag.IntVar(&o.readers, "readers", 1, "names that the publisher waits for")
 	flag.Parse()
 	if o.out == "" && o.publish == "" || p.Partitions < 1 || p.Keys < 1 {
-		fmt.Fprintln(os.Stderr, "usage: audit -out FOLDER [-seed N] [-partitions N] [-records N] [-keys N] [-rate N] [-publish TOPIC [-readers N] | -read TOPIC [-as NAME] [-deliver HOW] [-slow HOW]]")
+		fmt.Fprintln(os.Stderr, "usage: audit -out FOLDER [-seed N] [-partitions N] [-records N] [-keys N] [-rate N] [-commit TIME] [-publish TOPIC [-readers N] | -read TOPIC [-as NAME] [-deliver HOW] [-slow HOW]]")
 		os.Exit(2)
 	}
 	job.Main("audit", func(env *stream.Env) { build(env, p, &o) })
@@ -63,13 +67,13 @@ func build(env *stream.Env, p ledger.Plan, o *options) {
 		stream.To(counted, netty.KeyedSink(o.publish, key, netty.WaitFor(o.readers))).UID("publish")
 		return
 	}
-	stream.To(counted, file.WriteFunc(filepath.Join(o.out, "records"), func(dst []byte, c *ledger.Counted) []byte {
+	stream.To(counted, slowly(o.commit, file.WriteFunc(filepath.Join(o.out, "records"), func(dst []byte, c *ledger.Counted) []byte {
 		return fmt.Appendf(dst, "%d %d %d %d %d\n", c.Partition, c.Seq, c.Key, c.Payload, c.Count)
-	})).UID("records")
+	}))).UID("records")
 	sums := window.AggregateRef(records, window.Tumbling(ledger.Window), sum()).UID("windows")
-	stream.To(sums, file.WriteFunc(filepath.Join(o.out, "windows"), func(dst []byte, r *window.Result[uint64, ledger.Sum]) []byte {
+	stream.To(sums, slowly(o.commit, file.WriteFunc(filepath.Join(o.out, "windows"), func(dst []byte, r *window.Result[uint64, ledger.Sum]) []byte {
 		return fmt.Appendf(dst, "%d %d %d %d\n", r.Key, r.Window.End, r.Value.Count, r.Value.Payload)
-	})).UID("sums")
+	}))).UID("sums")
 }
 
 // input returns the records by key, and with their counts.
@@ -175,3 +179,51 @@ func (r *reader) Position() ([]byte, error) { return binary.AppendUvarint(nil, r
 
 // Close implements stream.Reader.
 func (r *reader) Close() error { return nil }
+
+// slowly makes commits of a sink slow and unreliable; d 0 leaves it as it is.
+func slowly[T any](d time.Duration, sink stream.Sink[T]) stream.Sink[T] {
+	if d == 0 {
+		return sink
+	}
+	return func(ctx *stream.RuntimeContext) (stream.Writer[T], error) {
+		w, err := sink(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return &slow[T]{transactional: w.(transactional[T]), d: d}, nil
+	}
+}
+
+type transactional[T any] interface {
+	stream.Writer[T]
+	stream.Transactional
+	stream.CheckpointedFunction
+}
+
+type slow[T any] struct {
+	transactional[T]
+	d     time.Duration
+	calls int // of Commit, which is called by one goroutine
+}
+
+var errNoAnswer = errors.New("no answer")
+
+// Commit takes its time. Of four calls one fails without effect and one fails after it had its effect.
+func (s *slow[T]) Commit(ctx context.Context, t stream.Transaction) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(s.d):
+	}
+	s.calls++
+	if s.calls%4 == 1 {
+		return errNoAnswer
+	}
+	if err := s.transactional.Commit(ctx, t); err != nil {
+		return err
+	}
+	if s.calls%4 == 3 {
+		return errNoAnswer
+	}
+	return nil
+}

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/test/chaos/ledger"
@@ -20,7 +21,8 @@ import (
 type Audit struct {
 	ledger.Plan
 	Parallelism int
-	Rate        int // records a second of each partition, 0: as fast as they are taken
+	Rate        int           // records a second of each partition, 0: as fast as they are taken
+	Commit      time.Duration // that a commit takes; 0: it neither waits nor fails
 	Settings    []string
 	Pipeline    []string // flags of a job that is one end of a pipeline
 }
@@ -53,7 +55,7 @@ func (m *Machine) Run(ctx context.Context, a Audit, from, out string) (job strin
 	}
 	args = append(args, filepath.Join(m.bin, "audit"), "-out", m.Path(out), "-seed", strconv.FormatUint(a.Seed, 10),
 		"-partitions", strconv.Itoa(a.Partitions), "-records", strconv.FormatUint(a.Records, 10), "-keys", strconv.FormatUint(a.Keys, 10),
-		"-rate", strconv.Itoa(a.Rate))
+		"-rate", strconv.Itoa(a.Rate), "-commit", a.Commit.String())
 	return m.Submit(ctx, append(args, a.Pipeline...)...)
 }
 
