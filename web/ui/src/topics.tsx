@@ -149,7 +149,7 @@ function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
           {topics.flatMap((t) =>
             (t.subscribers.length ? t.subscribers : [undefined]).map((s, i) => (
               <tr key={t.name + i} aria-current={t.name === selected ? "true" : undefined}>
-                <td>{i === 0 && <a href={"#/topics/" + encodeURIComponent(t.name)}>{t.name}</a>}{i === 0 && <div class="soft">{t.type}</div>}</td>
+                <td>{i === 0 && <div><a href={"#/topics/" + encodeURIComponent(t.name)}>{t.name}</a></div>}{i === 0 && <div class="soft">{t.type}</div>}</td>
                 <td class="wrap">{i === 0 && (t.job ? <a href={"#/jobs/" + t.job}>{t["job-name"]}</a> : <span class="soft">none</span>)}</td>
                 <td class="one">{i === 0 && t.delivery}</td>
                 <td>{i === 0 && t["on-slow"]}</td>
