@@ -40,7 +40,8 @@ func (m *Manager) countOutdated(in *Inventory) Outdated {
 // ones if it fits on the rest, or else only the draining ones. It is nil if the job can leave none of its own.
 func (in *Inventory) Leavable(job core.JobID, needs int) []core.ResourceID {
 	h, outdated := in.Jobs[job], in.Outdated.Held[job]
-	switch room := h.Held + in.Free; {
+	room := h.Held + in.Free
+	switch {
 	case outdated > 0 && room-outdated-in.Outdated.Free >= needs:
 		return slices.Concat(in.Draining, in.Outdated.TaskManagers)
 	case h.Leaving > 0 && room >= needs:

@@ -236,7 +236,8 @@ func (h *hazards) step() {
 func (h *hazards) stored(to *copied) (contents, []string, error) {
 	have := contents{}
 	columns, err := have.read(h.target, "copy."+to.name)
-	if lost := have.includes(to.safe, "id"); lost != nil {
+	lost := have.includes(to.safe, "id")
+	if lost != nil {
 		h.t.Fatalf("%s has lost rows: %v, after\n%s", to.name, errors.Join(err, lost), strings.Join(h.history, ";\n"))
 	}
 	return have, columns, err

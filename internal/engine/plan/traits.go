@@ -54,7 +54,8 @@ func (n *Node) describe() {
 // addValue adds a function, or the type and the settings of an object. It follows no pointer within an object, because
 // other goroutines may use what that points to.
 func (t *traits) addValue(path string, v reflect.Value, depth int) {
-	switch kind := v.Kind(); {
+	kind := v.Kind()
+	switch {
 	case depth == 0 || !v.IsValid():
 	case kind == reflect.Func && !v.IsNil():
 		t.add(path, funccode.Name(v), v.Type())
