@@ -36,7 +36,9 @@ func (w *simWorld) outage(d time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.say("the registry is unreachable for %v", d)
-	w.reachable = time.Now().Add(d)
+	if d > time.Until(w.reachable) { // A short outage does not end a longer one, for which calls still wait.
+		w.reachable = time.Now().Add(d)
+	}
 }
 
 func (u unreliable) await(ctx context.Context) error {
