@@ -19,6 +19,10 @@ import (
 // The sources pause while an outbox has maxBytes. A request counts twice its body, and requestBytes more.
 const maxBytes, requestBytes = 16 << 20, 256
 
+// A subtask that skips refused records blames the server after maxSkipped in a row, or if its input ends after
+// maxSkippedOfAll and the server has accepted none.
+const maxSkipped, maxSkippedOfAll = 100, 10
+
 // outbox is the operator of a sink. It keeps each request as state until the server has answered it. All of it belongs
 // to the task's goroutine, to which the goroutine of a request hands its result.
 type outbox struct {
@@ -36,6 +40,10 @@ type outbox struct {
 	bytes   int64
 	account *memory.Account
 
+	// A server may refuse everything. So skipped records stay in the store, ahead of their lanes, until it accepts one.
+	skipped  []result
+	accepted bool // any record, in this attempt
+
 	barrier operator.Barrier // the last one
 	hurried bool             // a checkpoint was requested since
 	ended   bool             // its input
@@ -50,8 +58,9 @@ type outbox struct {
 
 type pending struct {
 	request
-	key   any
-	after int64 // the last barrier before it
+	key      any
+	after    int64 // the last barrier before it
+	restored bool  // so an earlier attempt may have posted it
 }
 
 type result struct {
@@ -63,14 +72,14 @@ type result struct {
 func (o *outbox) Declare(snapshot.Writer) error { return o.store.open() }
 
 func (o *outbox) Open() error {
-	o.life, o.stop = context.WithCancel(o.base.Op.Task.Context())
-	o.poster = newPoster(o.config, o.base.Op.Log)
-	o.lanes, o.results = map[any][]pending{}, make(chan result, o.concurrency)
-	o.account = memory.Open(o.life, "requests of a webhook")
 	if !o.base.Op.Checkpointing || o.base.Op.Filling != nil {
 		return stream.Permanent(errors.New("a webhook posts committed results only, so it needs periodic checkpoints " +
 			"and cannot be refilled: call env.Checkpointing(stream.Every(...)), or set execution.checkpointing.interval"))
 	}
+	o.life, o.stop = context.WithCancel(o.base.Op.Task.Context())
+	o.poster = newPoster(o.config, o.base.Op.Log)
+	o.lanes, o.results = map[any][]pending{}, make(chan result, o.concurrency)
+	o.account = memory.Open(o.life, "requests of a webhook")
 	if o.base.Op.Passes {
 		o.loseLetters()
 	}
@@ -85,20 +94,24 @@ func (o *outbox) AfterRestore() error {
 		return nil
 	}
 	o.barrier.ID = restored.Checkpoint
-	o.store.each(func(key any, r request) { o.stage(pending{r, key, restored.Checkpoint - 1}) })
+	o.store.each(func(key any, r request) { o.stage(pending{r, key, restored.Checkpoint - 1, true}) })
 	return o.CheckpointCompleted(restored.Final())
 }
 
 func (o *outbox) Record(record any, ts int64) {
 	o.base.Begin(ts)
-	body, err := json.Marshal(record)
+	var body []byte
+	err := operators.Catch(func() (err error) { // A panic in MarshalJSON is a matter for the error policy too.
+		body, err = json.Marshal(record)
+		return err
+	})
 	if err != nil {
 		o.refuse(record, ts, err)
 		return
 	}
 	// A random ID is stable, because nothing is posted before a final checkpoint has it.
 	r := request{rand.Text(), string(body)}
-	o.stage(pending{r, o.store.push(r, record, ts), o.barrier.ID})
+	o.stage(pending{r, o.store.push(r, record, ts), o.barrier.ID, false})
 	if o.bytes > maxBytes/2 && !o.hurried {
 		o.hurried = true
 		o.base.Runtime.RequestCheckpoint(o.barrier.ID)
@@ -148,11 +161,12 @@ func (o *outbox) Uncommitted() bool { return o.bytes > 0 }
 
 // dispatch posts the first request of each lane whose turn it is.
 func (o *outbox) dispatch() {
-	for ; len(o.ready) > 0 && o.posting < o.concurrency; o.ready = o.ready[1:] {
+	for ; len(o.ready) > 0 && o.posting < o.concurrency && len(o.skipped) < maxSkipped; o.ready = o.ready[1:] {
 		p := o.lanes[o.ready[0]][0]
 		o.posting++
 		o.running.Go(func() { // It ends with the answer, or with the attempt.
-			o.results <- result{p.key, operators.Catch(func() error { return o.poster.post(o.life, p.request) })}
+			err := operators.Catch(func() error { return o.poster.post(o.life, p.request, p.restored) })
+			o.results <- result{p.key, err}
 			o.base.Op.Task.Run(o.collect)
 		})
 	}
@@ -179,9 +193,33 @@ func (o *outbox) settle(r result) {
 	} else {
 		o.lanes[r.key], o.ready = lane[1:], append(o.ready, r.key)
 	}
-	record, ts := o.store.pop(r.key)
-	if r.err != nil {
+	switch {
+	case r.err == nil:
+		for _, s := range o.skipped {
+			o.store.pop(s.key)
+		}
+		o.store.pop(r.key)
+		o.skipped, o.accepted = nil, true
+	case o.letters != nil:
+		record, ts := o.store.pop(r.key)
 		o.refuse(record, ts, r.err)
+	default:
+		o.refuse(nil, operator.NoTimestamp, r.err) // Only a letter needs the record.
+		o.skipped = append(o.skipped, r)
+		o.checkSkipped()
+	}
+}
+
+// checkSkipped fails the attempt if the server seems to refuse everything.
+func (o *outbox) checkSkipped() {
+	n, limit := len(o.skipped), maxSkipped
+	if o.ended && !o.Uncommitted() && !o.accepted {
+		limit = maxSkippedOfAll
+	}
+	if n >= limit && o.posting == 0 {
+		o.base.Fail(fmt.Errorf("the server has refused %d records in a row, which the checkpoint keeps: check the "+
+			"address and the JSON that it expects, or give the sink DeadLetters if all of them are bad: %w",
+			n, o.skipped[n-1].err))
 	}
 }
 
@@ -215,6 +253,7 @@ func (o *outbox) Idle() {
 
 func (o *outbox) End() {
 	o.ended = true
+	o.checkSkipped()
 	o.endLetters()
 }
 
@@ -235,6 +274,9 @@ func (o *outbox) loseLetters() {
 }
 
 func (o *outbox) Close() error {
+	if o.stop == nil { // It was not opened.
+		return nil
+	}
 	o.stop()
 	o.running.Wait()
 	if len(o.lanes) > 0 {

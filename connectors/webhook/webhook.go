@@ -47,9 +47,10 @@ func Concurrency(n int) Option { return func(c *config) { c.concurrency = n } }
 // posted one at a time and in order, also across a rescale. A request may be repeated after a failure. It then has the
 // same body and the same Idempotency-Key header. The job must take periodic checkpoints.
 //
-// A status of 2xx is a success. A network error, 30 seconds without an answer, 408, 425, 429 and 5xx are retried
-// without limit, and not before their Retry-After. 401, 403 and redirects fail the attempt. Any other status refuses
-// the record, which goes to the sink's error policy: see stream.StreamSink.OnError and stream.DeadLetters.
+// A status of 2xx is a success. A network error, 30 seconds without an answer, 408, 423, 425, 429 and 5xx are retried
+// without limit, and not before their Retry-After. 400, 413, 422 and a lasting 409 refuse the record, which goes to the
+// sink's error policy: see stream.StreamSink.OnError and stream.DeadLetters. Any other status, an untrusted certificate
+// and 100 skipped records in a row fail the attempt, and the checkpoint keeps the records.
 func Post[T any, K comparable](address string, key func(T) K, options ...Option) stream.Sink[T] {
 	c := newConfig(address, reflect.TypeFor[T](), options)
 	if key == nil {
@@ -75,6 +76,9 @@ func newConfig(address string, record reflect.Type, options []Option) *config {
 	// No message quotes the address, whose path is often a secret.
 	if u, err := url.Parse(address); err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
 		c.faults = append(c.faults, "its address is no http or https URL")
+	}
+	if c.header.Get("Idempotency-Key") != "" {
+		c.faults = append(c.faults, "the sink sets the header Idempotency-Key itself, for each record")
 	}
 	if c.concurrency < 1 {
 		c.faults = append(c.faults, "Concurrency: want at least 1")

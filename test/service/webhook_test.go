@@ -162,6 +162,88 @@ func TestWebhookTreatsEachStatusByItsKind(t *testing.T) {
 	wantText(t, errorOf(run(func(*stream.StreamSink) {}, 400)), "give the sink OnError or DeadLetters")
 }
 
+func TestWrongEndpointLosesNoRecordDespiteSkip(t *testing.T) {
+	for status, want := range map[int]string{404: "check the address", 405: "check the address", 400: "in a row"} {
+		dir := t.TempDir()
+		run := func(r *receiver) *guest {
+			return launch(t, dir, func(env *stream.Env) { r.post(ordersOf(env.Parallelism(1))).OnError(stream.Skip) })
+		}
+		g := run(receive(t, func(order, http.Header) int { return status }))
+		orders := must(service.OpenInput[order](t.Context(), g.Client(), "orders"))
+		var acknowledged []order
+		for i := 0; ; i++ { // Each call takes a checkpoint, which must keep what was skipped before.
+			o := order{fmt.Sprint(i), "ann", i}
+			if errorOf(orders.Send(t.Context(), o)) != nil {
+				break
+			}
+			acknowledged = append(acknowledged, o)
+		}
+		wantText(t, g.wait(), want)
+		right := receive(t, accept)
+		run(right)
+		wantText(t, right.await(t, max(len(acknowledged), 1))[:len(acknowledged)], fmt.Sprint(acknowledged))
+	}
+}
+
+func TestSkippedRecordsLeaveTheStateOnceAnotherIsAccepted(t *testing.T) {
+	dir := t.TempDir()
+	run := func(r *receiver) (*guest, *service.Input[order]) {
+		g := start(t, dir, func(env *stream.Env) { r.post(ordersOf(env)).OnError(stream.Skip) })
+		return g, must(service.OpenInput[order](t.Context(), g.Client(), "orders"))
+	}
+	strict := receive(t, func(o order, _ http.Header) int { return o.Price })
+	g, orders := run(strict)
+	var batch []order
+	for i, status := range slices.Repeat([]int{400, 422, 413, 200, 200}, 50) {
+		batch = append(batch, order{fmt.Sprint(i), "ann", status})
+	}
+	must(orders.Send(t.Context(), batch...))
+	strict.await(t, 100)
+	wantError(t, g.stop(), job.ErrStopped)
+	lenient := receive(t, accept)
+	_, orders = run(lenient)
+	must(orders.Send(t.Context(), order{"last", "ann", 200}))
+	first := lenient.await(t, 1)[0]
+	if first.ID != "last" && first != batch[len(batch)-1] { // The stop may have preceded the last answer.
+		t.Errorf("%v was posted again", first)
+	}
+}
+
+func TestBoundedJobFailsIfItSkipsAllItsRecords(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusBadRequest)
+	}))
+	defer server.Close()
+	post := func(env *stream.Env, n int) *stream.StreamSink {
+		return stream.To(stream.From(env, collection.From(make([]order, n))), webhook.Post(server.URL, order.customer))
+	}
+	wantText(t, launch(t, "", func(env *stream.Env) { post(env, 12).OnError(stream.Skip) }).wait(), "12 records in a row")
+	withLetters := func(env *stream.Env) { stream.Discard(stream.DeadLetters[order](post(env, 120))) }
+	wantError(t, launch(t, "", withLetters).wait(), nil)
+}
+
+func TestStuckKeyDoesNotBlockOthers(t *testing.T) {
+	r := receive(t, func(o order, _ http.Header) int { return o.Price })
+	g := start(t, "", func(env *stream.Env) { r.post(ordersOf(env.Parallelism(1))) })
+	orders := must(service.OpenInput[order](t.Context(), g.Client(), "orders"))
+	must(orders.Send(t.Context(), order{"1", "ann", 500}, order{"2", "ann", 200}, order{"3", "bob", 200}))
+	wantText(t, r.await(t, 1), "[{3 bob 200}]")
+}
+
+// share panics in MarshalJSON if it is 0.
+type share int
+
+func (s share) MarshalJSON() ([]byte, error) { return json.Marshal(order{Price: 100 / int(s)}) }
+
+func TestPanicInMarshalJSONGoesToTheErrorPolicy(t *testing.T) {
+	r := receive(t, accept)
+	wantError(t, launch(t, "", func(env *stream.Env) {
+		sink := webhook.Post(r.URL, func(share) int { return 0 })
+		stream.To(stream.From(env, collection.Of[share](0, 4)), sink).OnError(stream.Skip)
+	}).wait(), nil)
+	wantText(t, r.await(t, 1), "[{  25}]")
+}
+
 var newFixture = flag.String("new-fixture", "", "write the state of today's formats to this folder")
 
 // The fixture is the folder of a job that was stopped with one order, which its webhook had yet to post.

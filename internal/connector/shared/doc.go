@@ -7,6 +7,7 @@
 //	dbschema       decides whether a job can follow the migration of a captured table
 //	cdctable       has what their SQL sides share
 //	mirrortable    has what a connector tells the mirror of a whole database
+//	httpretry      decides whether and when a failed HTTP request is worth another try
 //	keyless        resumes the scan of a table without a key
 //	lookuplimit    bounds the answer of a database to a lookup
 //	protoheader    reads and makes the schema registry's header of Protobuf messages
