@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -12,15 +14,23 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/internal/connector/shared/httpretry"
+	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/sys/memory"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 )
 
 const (
-	maxMessage = 16 << 20
-	pingEvery  = 20 * time.Second
-	pongWithin = time.Minute
-	ioTimeout  = 10 * time.Second
+	// The dead letter of a message above maxMessage has its first excerptBytes.
+	maxMessage, excerptBytes = 16 << 20, 1 << 10
+	// maxRejections is how many new connections in a row the server may close with a code that blames the client. One
+	// proves nothing, because servers also drop a slow reader so.
+	maxRejections = 5
+
+	closeWithin = time.Second
+	pingEvery   = 20 * time.Second
+	pongWithin  = time.Minute
+	ioTimeout   = 10 * time.Second
 )
 
 // feed receives messages on a goroutine of its own, and hands them to the task.
@@ -45,7 +55,7 @@ func startFeed(c *config, task *stream.RuntimeContext) *feed {
 		f.reportGap(errors.New("the job has restarted"))
 	}
 	f.running.Go(func() { // It ends with Close.
-		err := f.run(ctx)
+		err := operators.Catch(func() error { return f.run(ctx) })
 		task.Run(func() { f.failure = err })
 	})
 	return f
@@ -80,52 +90,100 @@ func (f *feed) reportGap(cause error) {
 
 // run connects again and again, until ctx ends or the server refuses.
 func (f *feed) run(ctx context.Context) error {
-	dialer := websocket.Dialer{Proxy: http.ProxyFromEnvironment, TLSClientConfig: f.tls, HandshakeTimeout: ioTimeout}
 	backoff := retry.NewBackoff(100*time.Millisecond, 30*time.Second).WithJitter()
-	for ; ctx.Err() == nil; _ = backoff.Wait(ctx) {
-		conn, response, err := dialer.DialContext(ctx, f.url, f.header) //nolint:bodyclose // The library has read it.
+	for rejections := 0; ctx.Err() == nil; _ = backoff.Wait(ctx) {
+		conn, response, err := f.dial(ctx) //nolint:bodyclose // The library has read it.
 		if err != nil {
-			if err := f.refusal(response); err != nil || ctx.Err() != nil {
+			if err := f.awaitRetry(ctx, response, err); err != nil {
 				return err
 			}
-			f.task.Log().Warn("cannot connect to the WebSocket, and tries again", "host", f.host, "cause", err)
 			continue
 		}
 		began := time.Now()
-		if err := f.receive(ctx, conn); ctx.Err() == nil {
+		if err = f.receive(ctx, conn); ctx.Err() == nil {
 			f.reportGap(err)
 		}
-		if time.Since(began) > ioTimeout {
+		rejections++
+		switch {
+		case time.Since(began) > ioTimeout:
 			backoff.Reset()
+			rejections = 0
+		case !blamesClient(err):
+			rejections = 0
+		case rejections == maxRejections:
+			return fmt.Errorf("%s has closed %d connections in a row: %w: check the credentials, and the messages of "+
+				"Subscribe and Heartbeat", f.host, rejections, err)
 		}
 	}
 	return nil
 }
 
-// refusal returns nil for a failed handshake that is worth another try.
-func (f *feed) refusal(response *http.Response) error {
-	if response == nil || response.StatusCode >= http.StatusInternalServerError {
-		return nil
+func blamesClient(err error) bool {
+	return websocket.IsCloseError(err, websocket.CloseProtocolError, websocket.CloseUnsupportedData,
+		websocket.CloseInvalidFramePayloadData, websocket.ClosePolicyViolation, websocket.CloseMessageTooBig)
+}
+
+// dial ends with ctx also while it waits for the server's answer, which the library alone does not.
+func (f *feed) dial(ctx context.Context) (*websocket.Conn, *http.Response, error) {
+	keep := func() bool { return true }
+	defer func() { keep() }()
+	dialer := websocket.Dialer{Proxy: http.ProxyFromEnvironment, TLSClientConfig: f.tls, HandshakeTimeout: ioTimeout}
+	dialer.NetDialContext = func(dialing context.Context, network, address string) (net.Conn, error) {
+		socket, err := new(net.Dialer).DialContext(dialing, network, address)
+		if err == nil {
+			keep = context.AfterFunc(ctx, func() { _ = socket.Close() })
+		}
+		return socket, err
 	}
-	err := fmt.Errorf("%s has answered the handshake of the WebSocket with %s", f.host, response.Status)
-	switch response.StatusCode {
-	case http.StatusRequestTimeout, http.StatusTooManyRequests:
+	return dialer.DialContext(ctx, f.url, f.header)
+}
+
+// awaitRetry sits out the Retry-After of a failed handshake, or returns why it is not worth another try.
+func (f *feed) awaitRetry(ctx context.Context, response *http.Response, err error) error {
+	var pause time.Duration
+	if response != nil {
+		err = fmt.Errorf("%s has answered the handshake of the WebSocket with %s", f.host, response.Status)
+		pause = httpretry.Pause(response.Header)
+	}
+	switch {
+	case httpretry.Untrusted(err):
+		return stream.Refused(fmt.Errorf("connect to %s: %w: check the address, or set websocket.TLS", f.host, err))
+	case response == nil || httpretry.Temporary(response):
+		if ctx.Err() == nil {
+			f.task.Log().Warn("cannot connect to the WebSocket, and tries again", "host", f.host, "cause", err)
+		}
+		_ = retry.Sleep(ctx, pause) // The caller ends with ctx.
 		return nil
-	case http.StatusUnauthorized, http.StatusForbidden:
+	case httpretry.Denied(response.StatusCode):
 		return stream.Refused(err)
 	}
 	return err
 }
 
-// receive reads one connection to its end.
+// receive serves one connection, and returns why it has ended.
 func (f *feed) receive(ctx context.Context, conn *websocket.Conn) error {
-	writing, stopWriting := context.WithCancel(ctx)
-	defer stopWriting()
-	context.AfterFunc(writing, func() { _ = conn.Close() })
-	f.running.Go(func() { f.write(writing, conn) })
+	open, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	f.running.Go(func() {
+		<-open.Done()
+		farewell := websocket.FormatCloseMessage(websocket.CloseGoingAway, "")
+		_ = conn.WriteControl(websocket.CloseMessage, farewell, time.Now().Add(closeWithin)) // The server may be gone.
+		_ = conn.Close()
+	})
+	f.running.Go(func() { // This runs beside the reads, because a server may answer each message before the next.
+		if err := f.sendSubscription(conn); err != nil {
+			_ = retry.Sleep(open, closeWithin) // The server's own reason may still arrive.
+			end(fmt.Errorf("send the subscription: %w", err))
+		}
+		f.keepAlive(open, conn)
+	})
 	f.connected.Store(true)
 	defer f.connected.Store(false)
-	conn.SetReadLimit(maxMessage)
+	end(f.read(ctx, conn))
+	return context.Cause(open)
+}
+
+func (f *feed) read(ctx context.Context, conn *websocket.Conn) error {
 	patience := f.silence
 	extend := func(string) error { return conn.SetReadDeadline(time.Now().Add(patience)) }
 	if patience == 0 {
@@ -137,7 +195,7 @@ func (f *feed) receive(ctx context.Context, conn *websocket.Conn) error {
 		if err := errors.Join(f.account.Wait(ctx), extend("")); err != nil {
 			return err
 		}
-		_, message, err := conn.ReadMessage()
+		message, err := f.readMessage(conn)
 		if err != nil {
 			return err
 		}
@@ -150,12 +208,34 @@ func (f *feed) receive(ctx context.Context, conn *websocket.Conn) error {
 	}
 }
 
-// write subscribes, and keeps the connection alive. After a failure, the read fails too or runs out of time.
-func (f *feed) write(ctx context.Context, conn *websocket.Conn) {
-	var err error
-	for _, message := range f.subscribe {
-		err = errors.Join(err, conn.WriteMessage(websocket.TextMessage, []byte(message)))
+// readMessage returns the next message that is not ignored, cut off one byte above maxMessage. The library discards the
+// rest, whereas its own limit would end the connection.
+func (f *feed) readMessage(conn *websocket.Conn) ([]byte, error) {
+	for {
+		_, body, err := conn.NextReader()
+		if err != nil {
+			return nil, err
+		}
+		message, err := io.ReadAll(io.LimitReader(body, maxMessage+1))
+		if err != nil || len(message) > maxMessage || f.ignore == nil || !f.ignore(message) {
+			return message, err
+		}
 	}
+}
+
+func (f *feed) sendSubscription(conn *websocket.Conn) error {
+	for _, message := range f.subscribe {
+		_ = conn.SetWriteDeadline(time.Now().Add(ioTimeout)) // It only notes the time.
+		if err := conn.WriteMessage(websocket.TextMessage, []byte(message)); err != nil {
+			return err
+		}
+	}
+	return conn.SetWriteDeadline(time.Time{})
+}
+
+// keepAlive leaves a broken connection to the reader, which first takes the messages that have arrived.
+func (f *feed) keepAlive(ctx context.Context, conn *websocket.Conn) {
+	var err error
 	for pings, heartbeats := time.Tick(pingEvery), time.Tick(f.every); err == nil; {
 		select {
 		case <-pings:

@@ -5,11 +5,16 @@
 package websocket
 
 import (
+	"bytes"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
+
+	"golang.org/x/net/http/httpguts"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats"
@@ -25,7 +30,8 @@ type config struct {
 	subscribe []string
 	heartbeat *string
 	every     time.Duration
-	silence   time.Duration // 0: any
+	silence   time.Duration             // 0: any
+	ignore    func(message []byte) bool // may be nil
 }
 
 // Header adds a header to the handshake, such as Authorization.
@@ -47,9 +53,14 @@ func Heartbeat(every time.Duration, message string) Option {
 // MaxSilence connects again after so long without a message. Without it, only a minute without a pong does that.
 func MaxSilence(d time.Duration) Option { return func(c *config) { c.silence = d } }
 
-// Source reads one record from each message of up to 16 MiB, in one subtask. A message that the format cannot decode
-// goes to the source's error policy. It connects again whenever the connection ends. A handshake that the server
-// refuses, other than with 408, 429 or 5xx, fails the attempt.
+// Ignore passes over the messages for which f returns true, such as the answers to Subscribe and Heartbeat. They
+// count as silence for MaxSilence.
+func Ignore(f func(message []byte) bool) Option { return func(c *config) { c.ignore = f } }
+
+// Source reads one record from each message, in one subtask. A message that exceeds 16 MiB, or that the format cannot
+// decode, goes to the source's error policy. It connects again whenever the connection ends. The attempt fails if the
+// certificate is not trusted, if the server refuses the handshake with a status that is not temporary, or if it closes
+// five new connections in a row with a code that blames the client.
 func Source[T any](address string, format formats.Format[T], options ...Option) stream.Source[T] {
 	c, faults := newConfig(address, options)
 	if format == nil {
@@ -78,6 +89,19 @@ func newConfig(address string, options []Option) (c *config, faults []string) {
 	} else {
 		c.host = u.Host // The rest may be a secret.
 	}
+	for name, values := range c.header {
+		switch name {
+		case "Upgrade", "Connection", "Sec-Websocket-Key", "Sec-Websocket-Version", "Sec-Websocket-Extensions":
+			faults = append(faults, "header "+name+" belongs to the protocol: leave it out")
+		}
+		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(strings.Join(values, "")) {
+			faults = append(faults, "header "+name+" has a line break, or another character that HTTP forbids")
+		}
+	}
+	if c.tls != nil {
+		c.tls = c.tls.Clone()
+		c.tls.NextProtos = nil // Settings that net/http has used offer HTTP/2, which the handshake does not speak.
+	}
 	if c.silence < 0 || c.heartbeat != nil && c.every <= 0 {
 		faults = append(faults, "the times of Heartbeat and MaxSilence must be positive")
 	}
@@ -93,6 +117,10 @@ func (r *reader[T]) Next(v *T) (int64, stream.Status, error) {
 	message, status, err := r.next()
 	if status != stream.Record || err != nil {
 		return 0, status, err
+	}
+	if len(message) > maxMessage {
+		err = fmt.Errorf("a message of %s exceeds the limit of %d MiB", r.host, maxMessage>>20)
+		return stream.NoTimestamp, stream.Record, &stream.BadRecord{Raw: bytes.Clone(message[:excerptBytes]), Err: err}
 	}
 	if err = r.decode(message, v); err != nil && !errors.Is(err, formats.ErrUnavailable) {
 		err = &stream.BadRecord{Raw: message, Err: err}
