@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"sync/atomic"
 
 	"github.com/flink-go/flink-go/internal/client/serviceclient"
 	"github.com/flink-go/flink-go/internal/transport/servicewire"
@@ -18,7 +19,8 @@ const MaxSendBytes = servicewire.MaxSend
 type Input[T any] struct {
 	name    string
 	input   *serviceclient.Input
-	isArray bool // in JSON
+	isArray bool         // in JSON
+	held    atomic.Int64 // the bytes of the requests in its handlers
 }
 
 // OpenInput finds an input. T may leave out fields of the job's records, which are then zero, but one that the job
@@ -32,7 +34,7 @@ func OpenInput[T any](ctx context.Context, c *Client, name string) (*Input[T], e
 	if err != nil {
 		return nil, err
 	}
-	return &Input[T]{name, input, shape[0].Type == "array"}, nil
+	return &Input[T]{name: name, input: input, isArray: shape[0].Type == "array"}, nil
 }
 
 // Send returns when a committed checkpoint has the records. The job gets all of them in their order, or none. Concurrent
