@@ -27,7 +27,7 @@ var (
 // ignoredSettings returns warnings about what is set for an embedded job and has no effect on it. A configuration file
 // usually describes a cluster, and a shell has variables for its client. Those count only if the job is a service.
 func (r *role) ignoredSettings() (warnings []string) {
-	isService, set := r.options.guest || r.resume != nil, r.conf.Settings()
+	isService, set := r.options.guest || r.options.resume != nil || r.resume != nil, r.conf.Settings()
 	var ignored []string
 	for _, v := range r.conf.Show() {
 		_, isSet := set[v.Key]
@@ -44,6 +44,9 @@ func (r *role) ignoredSettings() (warnings []string) {
 				"in %s", v.Key, EnvSettings))
 		case v.Key == conf.TaskManagerMemoryProcessSize.Key:
 			warnings = append(warnings, v.Key+" does not limit the memory of an embedded job: set GOMEMLIMIT")
+		case r.overridesResume(v.Key):
+			warnings = append(warnings, fmt.Sprintf("%s takes precedence over job.Resume, so the job does not resume "+
+				"from %s", v.Key, *r.options.resume))
 		case v.Key == conf.EnvLogLevel.Key && r.options.log != nil:
 			warnings = append(warnings, v.Key+" has no effect: the handler of job.Logger decides on the level")
 		}
@@ -53,4 +56,13 @@ func (r *role) ignoredSettings() (warnings []string) {
 			strings.Join(ignored, ", "))
 	}
 	return warnings
+}
+
+// overridesResume reports whether the value of a key contradicts the option Resume.
+func (r *role) overridesResume(key string) bool {
+	if r.options.resume == nil {
+		return false
+	}
+	return key == conf.ExecutionCheckpointingDir.Key && r.conf.Settings()[key] != *r.options.resume ||
+		key == conf.ExecutionStateRecoveryResume.Key && r.resume == nil
 }

@@ -19,9 +19,12 @@ func Channel[T any](env *stream.Env, records <-chan T) *stream.Stream[T] {
 	} else if p.Host() == nil {
 		p.Warn("on a cluster, input.Channel reads the channel of the worker's process, not that of the client: " +
 			"send records from another process to input.From")
+	} else if p.Resumes {
+		p.Warn("closing the channel of input.Channel ends its input, and a job whose inputs have all ended deletes " +
+			"its state: to stop the job and resume it later, end its context and leave the channel open")
 	}
 	return addVolatile(env, "Channel", "a channel gives each value once", func(ctx *stream.SourceContext[T]) error {
-		for {
+		for ctx.Context().Err() == nil { // A select alone may go on taking values, which nobody would emit.
 			select {
 			case record, open := <-records:
 				if !open {
@@ -29,9 +32,9 @@ func Channel[T any](env *stream.Env, records <-chan T) *stream.Stream[T] {
 				}
 				ctx.Collect(record)
 			case <-ctx.Context().Done():
-				return nil
 			}
 		}
+		return nil
 	})
 }
 

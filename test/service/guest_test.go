@@ -61,6 +61,11 @@ func TestEmbeddedJobUsesASettingOrWarns(t *testing.T) {
 	})
 }
 
+func TestSettingThatOverridesResumeIsWarnedOf(t *testing.T) {
+	t.Setenv(job.EnvSettings, fmt.Sprintf(`{"execution.checkpointing.dir": %q}`, t.TempDir()))
+	wantText(t, &start(t, "", shop).log, "execution.checkpointing.dir takes precedence over job.Resume")
+}
+
 // fetch returns status 0 if there is no whole answer.
 func fetch(method, url, body string) (int, string) {
 	request := must(http.NewRequest(method, url, strings.NewReader(body)))
