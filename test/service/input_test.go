@@ -127,6 +127,24 @@ func TestStopLeavesNoOutcomeUnknownEvenWithoutIDs(t *testing.T) {
 	wantSpent(t, spent, "ann", int(sent.Load()), must(orders.Send(t.Context())))
 }
 
+func TestConcurrentCallsShareCheckpoints(t *testing.T) {
+	const calls = 200
+	orders, spent := openShop(t, start(t, "", shop).Client())
+	tokens := make([]service.Token, calls)
+	var senders errgroup.Group
+	for i := range calls {
+		senders.Go(func() (err error) {
+			tokens[i], err = orders.Send(t.Context(), order{fmt.Sprint(i), "ann", 1})
+			return err
+		})
+	}
+	wantError(t, senders.Wait(), nil)
+	wantSpent(t, spent, "ann", calls, tokens...)
+	if len(slices.Compact(tokens)) == calls {
+		t.Error("each call has a checkpoint of its own")
+	}
+}
+
 func TestChannelAndSeqEndWithTheirValues(t *testing.T) {
 	channel := make(chan int, 1)
 	channel <- 3

@@ -150,6 +150,30 @@ func TestLeaderboardOnAClusterIsLinearizable(t *testing.T) {
 	h.check(alerts)
 }
 
+// The new version takes orders and adds them up wrongly. No client may see that, and no order may be lost with it.
+func TestRevertedUpgradeAndRefusedRefillLeaveNoTrace(t *testing.T) {
+	s, alerts := newSite(t), receive(t, accept)
+	doomed := filepath.Join(must(programs.Build(t.Context(), "./test/e2e/programs/doomed")), "doomed")
+	s.startCluster("")
+	s.run("run", "-d", "-p", "2", s.example, "-alerts", alerts.URL)
+	s.serve("-cluster", s.address(2))
+	h := record(t, s.address(0))
+	h.progress()
+	out, err := s.try("upgrade", "leaderboard", doomed, "-alerts", alerts.URL)
+	wantText(t, err, "exit status")
+	wantText(t, out, "the new version has taken an order")
+	h.progress()
+	s.write("new.sql", `CREATE TABLE a (n INT) WITH ('connector' = 'datagen');
+		CREATE TABLE b (n INT) WITH ('connector' = 'blackhole'); INSERT INTO b SELECT n FROM a;`)
+	for program, want := range map[string]string{s.example: "SQL script", "new.sql": "cannot be refilled"} {
+		out, err = s.try("upgrade", "--refill", "leaderboard", program)
+		wantText(t, err, "exit status")
+		wantText(t, out, want)
+	}
+	h.progress()
+	h.check(alerts)
+}
+
 func TestServiceOfASecuredCluster(t *testing.T) {
 	const reader, writer = "reader-0123456789", "writer-0123456789"
 	s, ctx := newSite(t), t.Context()
