@@ -22,6 +22,7 @@ import (
 var (
 	latency     = flag.Bool("latency", false, "measure the time from a producer to a read_committed consumer instead")
 	rate        = flag.Int64("rate", 10_000, "records a second, with -latency")
+	linger      = flag.Duration("linger", 5*time.Millisecond, "of the producer, with -latency; Java's has this default")
 	warmUp      = flag.Int64("warm-up", 30, "seconds that are not measured, with -latency")
 	seconds     = flag.Int64("seconds", 20, "seconds that are measured, with -latency")
 	intervals   = flag.String("intervals", "10,20,50,100,200", "checkpoint intervals in ms to try, with -latency")
@@ -73,7 +74,7 @@ func (r *latencyRun) run(ctx context.Context, broker string) error {
 	ctx, end := context.WithTimeout(ctx, time.Duration(*warmUp+*seconds)*time.Second+5*time.Minute)
 	defer end()
 	client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		kgo.ProducerLinger(*linger), kgo.UnknownTopicRetries(-1), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
 		return err
 	}

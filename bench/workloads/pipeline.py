@@ -15,7 +15,8 @@ p.add_argument("deliveries", nargs="*", help=f"default: {' '.join(DELIVERIES)}")
 p.add_argument("--rates", default="10000,100000,300000,0", help="records per second; 0 is as fast as possible")
 p.add_argument("--duration", default="10s", help="of each run")
 p.add_argument("--pairs", type=int, default=1, help="runs of each side")
-p.add_argument("--only", default="^(tcp/1x1/batch|kafka/1x1/go-(linger0|txn)|nats/1x1/core)", help="the peers to run")
+p.add_argument("--only", default="^(tcp/1x1/batch|kafka/1x1/go-(linger.-acksall|txn)|nats/1x1/core)",
+               help="the peers to run")
 p.add_argument("--kills", type=int, help="instead, kill each side's worker so often, and time how soon records flow")
 args = p.parse_args()
 with workspace() as work:

@@ -122,3 +122,20 @@ func TestLeaseSurvivesALostRenewal(t *testing.T) {
 		wantError(t, pool.renewLease(t.Context()), "another sink or attempt")
 	}
 }
+
+func TestOnlyALaterRenewalThatSucceededIsShared(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t)
+	prefix := b.exactlyOnce(1).TransactionalIDPrefix
+	pool, rival := newIDPool(b.coordinator(), prefix, 0, nil), newIDPool(b.coordinator(), prefix, 0, nil)
+	must(t, pool.renewLease(t.Context()))
+	first := pool.lease
+	must(t, pool.renewLeaseAfter(t.Context(), 0))
+	if pool.lease != first {
+		t.Error("the lease was renewed twice")
+	}
+	must(t, rival.renewLease(t.Context()))
+	for range 2 {
+		wantError(t, pool.renewLeaseAfter(t.Context(), 1), "another sink or attempt")
+	}
+}

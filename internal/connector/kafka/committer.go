@@ -18,6 +18,9 @@ import (
 // lastCommitTimeout is how long a subtask that ends waits for its last commit.
 const lastCommitTimeout = 10 * time.Second
 
+// commitPause is the least time between two commits. It spares the brokers when checkpoints are frequent.
+const commitPause = 200 * time.Millisecond
+
 // committer commits offsets to a consumer group, asynchronously. A failed commit is repeated but fails no job, because
 // restores do not use these offsets. Its methods run on the task's goroutine.
 type committer struct {
@@ -32,7 +35,7 @@ type committer struct {
 	atEnd     bool   // it commits when all partitions have ended
 
 	next              chan offsets // holds the latest only
-	done              chan struct{}
+	ending, done      chan struct{}
 	cancel            context.CancelFunc
 	succeeded, failed atomic.Int64
 }
@@ -44,7 +47,7 @@ func newCommitter(
 ) *committer {
 	c := &committer{
 		task: task, client: client, group: group, pending: map[int64]offsets{},
-		next: make(chan offsets, 1), done: make(chan struct{}),
+		next: make(chan offsets, 1), ending: make(chan struct{}), done: make(chan struct{}),
 	}
 	metrics.Gauge("commitsSucceeded", func() float64 { return float64(c.succeeded.Load()) })
 	metrics.Gauge("commitsFailed", func() float64 { return float64(c.failed.Load()) })
@@ -136,6 +139,7 @@ func (c *committer) finishCommits() {
 		c.submit(c.current())
 	}
 	close(c.next)
+	close(c.ending)
 	timeout := lastCommitTimeout
 	if c.task.Context().Err() != nil { // a restart must not wait for an unreachable broker
 		timeout = time.Second
@@ -172,6 +176,10 @@ func (c *committer) run(ctx context.Context) {
 		again, pause = nil, time.Second
 		for p, at := range covered {
 			p.committed.Store(at.Offset)
+		}
+		select {
+		case <-time.After(commitPause):
+		case <-c.ending:
 		}
 	}
 }

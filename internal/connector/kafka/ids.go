@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -36,6 +37,8 @@ type idPool struct {
 
 	leasing sync.Mutex
 	lease   identity
+	begun   atomic.Int64 // renewals
+	held    bool         // the last of them has succeeded
 	// signature is the transaction timeout that this attempt's renewals ask for. A lease has no transactions, so the
 	// value is free to show who has renewed it last.
 	signature time.Duration
@@ -127,9 +130,17 @@ func (p *idPool) underLease(ctx context.Context, claim func(context.Context) err
 	})
 }
 
-func (p *idPool) renewLease(ctx context.Context) error {
+func (p *idPool) renewLease(ctx context.Context) error { return p.renewLeaseAfter(ctx, p.begun.Load()) }
+
+// renewLeaseAfter makes sure that a renewal has succeeded that began after the first so many.
+func (p *idPool) renewLeaseAfter(ctx context.Context, earlier int64) (err error) {
 	p.leasing.Lock()
 	defer p.leasing.Unlock()
+	if p.held && p.begun.Load() > earlier {
+		return nil
+	}
+	p.begun.Add(1)
+	defer func() { p.held = err == nil }()
 	signing := p.coordinator
 	if p.lease != unclaimed(p.lease.ID) { // the first request checks TransactionTimeout against the brokers' limit
 		signing.timeout = p.signature

@@ -30,6 +30,9 @@ func (s *sender) serve(l *lane) {
 		switch {
 		case linger > 0:
 			timer := time.NewTimer(linger)
+			if s.brief {
+				s.enrollAhead(l)
+			}
 			select {
 			case <-timer.C:
 			case <-l.hurry:
@@ -123,7 +126,7 @@ func (s *sender) refresh(ctx context.Context, queues []*queue, all bool) {
 		case isOtherTopic(t.id, topicID(described[t.name])):
 			s.failWrite(t.name, errors.New("it was deleted and created again, so written records may be lost"))
 		default:
-			t.update(described[t.name])
+			t.update(&topicMetadata{described[t.name], time.Now()})
 		}
 	}
 }
@@ -202,6 +205,14 @@ func (s *sender) deliver(
 	})
 	response, _ := answer.(*kmsg.ProduceResponse)
 	return response, err
+}
+
+// enrollAhead adds the partitions that linger in a lane to the transaction, so that no checkpoint waits for that.
+func (s *sender) enrollAhead(l *lane) {
+	s.mu.Lock()
+	queues := slices.Clone(l.queues)
+	s.mu.Unlock()
+	_ = s.enroll(queues) // produce tries again, and handles the error.
 }
 
 // enroll gives an identity to the queues that have none.

@@ -33,6 +33,8 @@ const (
 
 // topicLimits is what a topic accepts.
 type topicLimits struct {
+	metadata atomic.Pointer[topicMetadata] // the latest that any sender has got
+
 	topic    string
 	maxBytes int   // of a batch with one record
 	maxAhead int64 // of a timestamp over the broker's clock, in milliseconds

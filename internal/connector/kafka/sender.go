@@ -33,6 +33,7 @@ type sender struct {
 	transaction identity // without an ID: at least once
 	onlyTopic   string   // if the ClientOptions send all records to one
 	linger      time.Duration
+	brief       bool           // the transaction is likely to end within the linger
 	replication time.Duration  // how long a leader waits for its replicas before it answers
 	limit       int            // of load, beyond which the task is throttled; at twice as much, it is blocked
 	compressor  kgo.Compressor // nil: none
@@ -325,27 +326,46 @@ func (s *sender) useTopic(name string) error {
 	default:
 		t.usePartitioner(partitioner.ForTopic(name))
 	}
+	described, err := s.describe(t)
+	if err != nil {
+		return fmt.Errorf("write to topic %s: %w", name, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t.update(described)
+	s.topics[name], s.topic = t, t
+	return nil
+}
+
+// topicMetadata is what the brokers have said of a topic, and when.
+type topicMetadata struct {
+	*kmsg.MetadataResponseTopic
+	at time.Time
+}
+
+// describe returns the partitions of a topic. The task waits meanwhile, so transactions in quick succession share one
+// answer.
+func (s *sender) describe(t *sinkTopic) (*topicMetadata, error) {
+	known := t.limits.metadata.Load()
+	if known != nil && time.Since(known.at) < s.client.OptValue(kgo.MetadataMinAge).(time.Duration) {
+		return known, nil
+	}
 	timeout := cmp.Or(s.config.DeliveryTimeout, defaultDeliveryTimeout)
 	if s.config.ExactlyOnce {
 		timeout = s.transactions.coordinator.timeout
 	}
-	if err := persistFor(s.ctx, timeout, func(ctx context.Context) error {
-		described, err := describeTopics(ctx, s.client, []string{name})
-		if err = cmp.Or(err, topicError(name, described[name])); err != nil {
+	err := persistFor(s.ctx, timeout, func(ctx context.Context) error {
+		described, err := describeTopics(ctx, s.client, []string{t.name})
+		if err = cmp.Or(err, topicError(t.name, described[t.name])); err != nil {
 			return err
 		}
-		if len(described[name].Partitions) == 0 {
-			return fmt.Errorf("topic %s has no partitions yet", name)
+		if len(described[t.name].Partitions) == 0 {
+			return fmt.Errorf("topic %s has no partitions yet", t.name)
 		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		t.update(described[name])
+		known = &topicMetadata{described[t.name], time.Now()}
 		return nil
-	}); err != nil {
-		return fmt.Errorf("write to topic %s: %w", name, err)
-	}
-	s.topics[name], s.topic = t, t
-	return nil
+	})
+	return known, err
 }
 
 // byKeyOrInTurn returns a partitioner that hashes keys as the Java client does. Other records go to the partitions in
@@ -369,7 +389,11 @@ func (t *sinkTopic) byKeyOrInTurn() func(*kgo.Record, int) int {
 }
 
 // update takes the partitions and leaders of a topic from its metadata. The lock is held.
-func (t *sinkTopic) update(described *kmsg.MetadataResponseTopic) {
+func (t *sinkTopic) update(metadata *topicMetadata) {
+	described := metadata.MetadataResponseTopic
+	if len(described.Partitions) >= len(t.queues) { // A broker that lags may know fewer.
+		t.limits.metadata.Store(metadata)
+	}
 	t.id, t.missingSince, t.refreshAt = cmp.Or(topicID(described), t.id), time.Time{}, time.Now().Add(t.maxAge)
 	for len(t.queues) < len(described.Partitions) {
 		t.queues = append(t.queues, &queue{topic: t, number: int32(len(t.queues))})

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -178,5 +179,29 @@ func TestClientOptionsCanChooseAnotherTopic(t *testing.T) {
 		config.Cluster.ClientOptions = options
 		must(t, writeAll(t, Write(config, formats.Text()), want...))
 		b.wantInOrder(topic, want)
+	}
+}
+
+func TestTransactionsInQuickSuccessionShareTheirMetadata(t *testing.T) {
+	t.Parallel()
+	b, _ := newFake(t)
+	config := b.exactlyOnce(3)
+	var asked metadataCounter
+	config.Cluster.ClientOptions = []kgo.Opt{kgo.MetadataMinAge(time.Minute), kgo.WithHooks(&asked)}
+	a, want := open(t, config, harness.Place{}), texts("r", 40)
+	for i, value := range want {
+		a.commit(int64(i+1), value)
+	}
+	b.wantInOrder(config.Topic, want)
+	if asked.Load() == 0 || asked.Load() >= 20 {
+		t.Errorf("40 transactions have asked %d times for metadata", asked.Load())
+	}
+}
+
+type metadataCounter struct{ atomic.Int64 }
+
+func (c *metadataCounter) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.Metadata.Int16() {
+		c.Add(1)
 	}
 }

@@ -20,6 +20,9 @@ const (
 	// reclaimAfter is the time without a transaction after which the next ID is claimed again. The brokers forget an
 	// unused one after transactional.id.expiration.ms.
 	reclaimAfter = 5 * time.Second
+	// While checkpoints are less than briefTransaction apart, records linger until the next one. It then waits for one
+	// request, and not also for the one before.
+	briefTransaction = 50 * time.Millisecond
 )
 
 // prepared is the stream.Transaction.Data of a Kafka transaction. Checkpoints store it.
@@ -33,6 +36,8 @@ type transaction struct {
 	identity
 	err    error       // why it could not be set up
 	expiry *time.Timer // nil: it has not begun
+	// renewals counts those of the lease that had begun when it was prepared.
+	renewals int64
 }
 
 // twoPhase is what an exactly-once writer has besides the methods of its producer.
@@ -51,6 +56,7 @@ type transactions struct {
 
 	open     *transaction      // nil: nothing was written since Prepare
 	closedAt time.Time         // when the last one was prepared, or the sink was opened
+	brief    bool              // the last one has ended within briefTransaction of the one before
 	spare    chan *transaction // the next one, which is set up in the background
 	running  sync.WaitGroup
 	// claims outlives the attempt briefly: a claim that was abandoned in flight could fence the next attempt.
@@ -154,6 +160,9 @@ func (x *transactions) begin() error {
 			"make sure that checkpoints complete more often, or raise TransactionTimeout", t.ID, limit))
 	})
 	p.use(t.identity)
+	if x.brief {
+		p.sender.brief, p.sender.linger = true, max(p.sender.linger, briefTransaction)
+	}
 	x.setUpSpare()
 	return nil
 }
@@ -169,6 +178,7 @@ func (x *transactions) Prepare() ([]stream.Prepared, error) {
 	if err != nil {
 		return nil, err
 	}
+	x.brief, t.renewals = time.Since(x.closedAt) < briefTransaction, x.ids.begun.Load()
 	x.open, p.sender, x.closedAt = nil, nil, time.Now()
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -183,7 +193,7 @@ func (x *transactions) checkOpen(ctx context.Context, t *transaction) error {
 		err = fmt.Errorf("transaction %s is no longer open: %s", t.ID, fencedCauses)
 	}
 	if err == nil {
-		err = x.ids.renewLease(ctx)
+		err = x.ids.renewLeaseAfter(ctx, t.renewals) // The claim of the next ID has often done so.
 	}
 	return x.producer.config.Cluster.explain(err)
 }
