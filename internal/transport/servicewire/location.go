@@ -27,11 +27,11 @@ type Name struct {
 
 func (n Name) String() string { return fmt.Sprintf("%s %q", n.Kind, n.Text) }
 
-var validName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,99}$`)
+var validName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]*$`)
 
 // Check refuses a name that would need escaping in a path or a token file.
 func (n Name) Check() error {
-	if !validName.MatchString(n.Text) {
+	if len(n.Text) > 100 || !validName.MatchString(n.Text) {
 		return Invalid.Because("a name has 1 to 100 letters, digits, underscores, dots and dashes, and begins with " +
 			"neither of the last two")
 	}
