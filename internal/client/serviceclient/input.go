@@ -29,6 +29,16 @@ func (in *Input) HasIDs() bool { return in.checked.Load().Remembers > 0 }
 // Send returns when a final checkpoint has the JSON values in body. After any error but Unknown, the job has none of
 // them. waits says that it sits out backpressure.
 func (in *Input) Send(ctx context.Context, body string, waits bool) (servicewire.Token, error) {
+	if body == "" {
+		// It is to commit what all sources have read, but its checkpoint may have passed some of them before the call.
+		if _, err := in.send(ctx, body, waits); err != nil {
+			return servicewire.Token{}, err
+		}
+	}
+	return in.send(ctx, body, waits)
+}
+
+func (in *Input) send(ctx context.Context, body string, waits bool) (servicewire.Token, error) {
 	if len(body) > servicewire.MaxSend {
 		return servicewire.Token{}, in.named(servicewire.TooLarge.Because(
 			"the records have %d bytes of JSON, and the limit of a call is %d", len(body), servicewire.MaxSend))
