@@ -85,24 +85,20 @@ func insert(ctx context.Context) (many, one timings, err error) {
 	return many, one, errors.Join(errMany, errOne, err)
 }
 
-// compareWrites uses a negative key for each writer.
-func (s sums) compareWrites(ctx context.Context) error {
-	many, one, err := insert(ctx)
-	if err != nil {
-		return err
-	}
+// compareSends gives each writer a key, from first downward.
+func (s sums) compareSends(ctx context.Context, first int, many, one timings) error {
 	var counts [writers]int
 	sends, err := repeat(ctx, writers, 0, func(g, _ int) error {
 		counts[g]++
-		_, err := s.Send(ctx, record{Key: -1 - g, Value: 1})
+		_, err := s.Send(ctx, record{Key: first - g, Value: 1})
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	seen, err := repeat(ctx, writers, time.Millisecond, func(g, n int) error {
-		token, err := s.Send(ctx, record{Key: -1 - g, Value: 1})
-		return errors.Join(err, s.expect(ctx, -1-g, counts[g]+n+1, token))
+		token, err := s.Send(ctx, record{Key: first - g, Value: 1})
+		return errors.Join(err, s.expect(ctx, first-g, counts[g]+n+1, token))
 	})
 	if err != nil {
 		return err

@@ -107,10 +107,18 @@ func compare(ctx context.Context) error {
 	if s.View, err = service.OpenView[int, int](ctx, client, "sums"); err != nil {
 		return err
 	}
-	if err := s.compareWrites(ctx); err != nil {
+	many, one, err := insert(ctx)
+	if err != nil {
 		return err
 	}
-	return s.compareReads(ctx)
+	if err := s.compareSends(ctx, -1, many, one); err != nil {
+		return err
+	}
+	if err := s.compareReads(ctx); err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintln(os.Stdout, "With those keys in the job's state:")
+	return s.compareSends(ctx, -1-writers, many, one)
 }
 
 func (s sums) expect(ctx context.Context, key, want int, after ...service.Token) error {
