@@ -59,13 +59,15 @@ func Timestamps[T any](of func(T) time.Time) WatermarkStrategy[T] {
 	if of == nil {
 		return TimestampsMillis[T](nil)
 	}
-	return TimestampsMillis(func(v *T) int64 { return of(*v).UnixMilli() })
+	s := TimestampsMillis(func(v *T) int64 { return of(*v).UnixMilli() })
+	s.rules.Function = of
+	return s
 }
 
 // TimestampsMillis is Timestamps for Unix milliseconds, without copying the record.
 func TimestampsMillis[T any](of func(*T) int64) WatermarkStrategy[T] {
 	s := SourceTime[T]()
-	s.millis, s.rules.SourceTime = of, false
+	s.millis, s.rules.Function, s.rules.SourceTime = of, of, false
 	s.rules.require(of != nil, "the function that gives the timestamps is nil")
 	return s
 }

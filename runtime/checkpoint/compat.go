@@ -43,14 +43,15 @@ func Check(meta *pb.CheckpointMetadata, job *graph.JobGraph) (*compat.Report, er
 	return report, nil
 }
 
-// addKeyChanges reports the key functions that may not find the state which their operators continue.
+// addKeyChanges reports the key functions that may not find the state which their operators continue, and edits
+// of event time and input.
 func addKeyChanges(report *compat.Report, was []lineage.Operator, job *graph.JobGraph) {
 	for _, change := range lineage.KeyChanges(was, job) {
 		id := change.ID.String()
 		continues := func(s compat.State) bool {
 			return s.ID == id && (s.Outcome == compat.Kept || s.Outcome == compat.Migrated || s.Outcome == compat.Unchecked)
 		}
-		if slices.ContainsFunc(report.States, continues) {
+		if change.OfInput || slices.ContainsFunc(report.States, continues) {
 			report.States = append(report.States, compat.State{
 				Operator: cmp.Or(change.UID, change.Name), ID: id, Outcome: compat.Kept, NeedsConsent: change.Differs,
 				Details: []string{change.Text},

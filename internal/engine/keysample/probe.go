@@ -36,8 +36,16 @@ var rounds = []struct {
 }
 
 // Of returns the sample of a function from a record to its key. It calls only one that has no outside effect.
-func Of(function any) Sample {
-	p := &probe{function: reflect.ValueOf(function)}
+func Of(function any) Sample { return (&probe{function: reflect.ValueOf(function)}).sample() }
+
+// OfTimestamps is like Of for a function that returns a time.Time or Unix milliseconds.
+func OfTimestamps(function any) *Sample {
+	s := (&probe{function: reflect.ValueOf(function), timestamps: true}).sample()
+	s.UsesVariables = false // Nearly all use a time zone, which is a variable.
+	return &s
+}
+
+func (p *probe) sample() Sample {
 	p.record = reflect.New(p.function.Type().In(0)).Elem()
 	p.collect(p.record, "", maxDepth)
 	effects := funccode.EffectsOf(p.function, p.hasMethods)
@@ -49,7 +57,8 @@ func Of(function any) Sample {
 		s.Fields, s.Layout = append(s.Fields, digest(f.path)), digest(s.Layout, f.path, f.Kind())
 	}
 	var err error
-	if p.hasher, err = serde.HasherOf(p.function.Type().Out(0)); err != nil || !effects.OnlyComputes {
+	p.hasher, err = serde.HasherOf(p.function.Type().Out(0))
+	if !effects.OnlyComputes || !p.timestamps && (err != nil || effects.UsesLocalZone) {
 		return s
 	}
 	return p.try(s)
@@ -63,6 +72,7 @@ type probe struct {
 	function, record reflect.Value
 	hasher           *serde.Hasher
 	fields           []field
+	timestamps       bool // the results are event times
 	partial          bool // some parts of the record get no values
 	hasMethods       bool // some parts have methods that fmt would call
 }
@@ -163,5 +173,12 @@ func (p *probe) key() string {
 	defer func() { _ = recover() }() // A function that rejects the record shows nothing.
 	key := reflect.New(p.function.Type().Out(0))
 	key.Elem().Set(p.function.Call([]reflect.Value{p.record})[0])
+	if p.timestamps {
+		at, isTime := key.Interface().(*time.Time)
+		if isTime {
+			return digest(at.UnixMilli())
+		}
+		return digest(key.Elem().Int())
+	}
 	return digest(p.hasher.Hash(key.Interface()))
 }

@@ -1,5 +1,5 @@
-// Package keysample records what a key function gives for made-up records, so that two versions of a program can be
-// compared. Its functions keep no state, and may be called from any goroutine.
+// Package keysample records what a key or timestamp function gives for made-up records, so that two versions of a
+// program can be compared. Its functions keep no state, and may be called from any goroutine.
 package keysample
 
 import (
@@ -55,13 +55,23 @@ type Finding struct {
 }
 
 // Compare judges the key functions in the traits of two versions of an operator.
-func Compare(wasTraits, nowTraits string) (found Finding) {
-	was, now := parse(wasTraits), parse(nowTraits)
+func Compare(wasTraits, nowTraits string) Finding {
+	f := compareKeys(parse(wasTraits), parse(nowTraits))
+	if f.Differs {
+		f.Text = "its key function " + f.Text +
+			", so records with a new key start without state, and the old state stays under its old keys"
+	} else if f.Text != "" {
+		f.Text = "its key function " + f.Text + ": if a record has another key now, it does not find its state"
+	}
+	return f
+}
+
+func compareKeys(was, now []Sample) (found Finding) {
 	if len(was) != len(now) {
 		return doubt(false, "cannot be compared, because one version has no record of it")
 	}
 	for i := range was {
-		f := compare(&was[i], &now[i])
+		f := compare(&was[i], &now[i], "keys")
 		if f.Differs {
 			return f
 		} else if !found.Edited {
@@ -71,7 +81,7 @@ func Compare(wasTraits, nowTraits string) (found Finding) {
 	return found
 }
 
-func compare(was, now *Sample) Finding {
+func compare(was, now *Sample, results string) Finding {
 	edited, sameFields := was.Layout == now.Layout && was.Code != now.Code, slices.Equal(was.Reads, now.Reads)
 	reads := fmt.Sprintf("depends on %s instead of %s", now.fieldsRead(), was.fieldsRead())
 	otherKeys := differ(was.Keys[0], now.Keys[0]) && (sameFields || differ(was.Keys[1], now.Keys[1]))
@@ -81,13 +91,13 @@ func compare(was, now *Sample) Finding {
 	case was.readsWhatIsIgnoredBy(now), now.readsWhatIsIgnoredBy(was), otherKeys && was.readsMoreOrLess(now):
 		return difference(reads)
 	case otherKeys && slices.Equal(was.Kinds, now.Kinds) && sameFields:
-		return difference("gives other keys for the same records")
+		return difference("gives other " + results + " for the same records")
 	case !sameFields:
 		return doubt(true, reads)
 	case otherKeys:
 		return doubt(true, "reads fields of other types")
 	case edited:
-		return doubt(true, "has changed, though it gives the same keys for some made-up records")
+		return doubt(true, "has changed, though it gives the same "+results+" for some made-up records")
 	case now.UsesVariables:
 		return doubt(true, "uses variables, whose values cannot be compared")
 	}
@@ -118,12 +128,6 @@ func differ(a, b []string) bool {
 	return false
 }
 
-func difference(what string) Finding {
-	return Finding{Differs: true, Edited: true, Text: "its key function " + what +
-		", so records with a new key start without state, and the old state stays under its old keys"}
-}
+func difference(what string) Finding { return Finding{Differs: true, Edited: true, Text: what} }
 
-func doubt(edited bool, what string) Finding {
-	return Finding{Edited: edited, Text: "its key function " + what +
-		": if a record has another key now, it does not find its state"}
-}
+func doubt(edited bool, what string) Finding { return Finding{Edited: edited, Text: what} }

@@ -118,7 +118,7 @@ func (p *Plan) StreamGraph() (*graph.StreamGraph, error) {
 		p.inheritSingle(n)
 		n.complete(sorted[i])
 		n.describe()
-		n.warnOfMaps()
+		n.warnOfVariables()
 		n.Label = n.label()
 		n.FixedParallelism = n.only > 0
 		sg.Nodes = append(sg.Nodes, &n.StreamNode)

@@ -58,10 +58,26 @@ func (n *Node) describe() {
 	}
 	slices.Sort(t.digests)
 	n.Traits = strings.Join(slices.Compact(t.digests), " ")
-	samples := n.sampleKeys()
+	samples, input := n.sampleKeys(), n.sampleInput()
 	if samples != nil {
 		n.Traits += " " + keysample.Trait(samples)
+	} else if input != (keysample.Input{}) && !n.plan.IsBatch() {
+		n.Traits += " " + input.Trait()
 	}
+}
+
+func (n *Node) sampleInput() (in keysample.Input) {
+	if n.source != nil && n.source.Enumerate != nil {
+		in.Watches = n.source.FullListings && !n.source.Bounded
+		if n.source.Bounded {
+			in.Bounded = digest(n.source.Name)
+		}
+	}
+	in.Timed = n.strategy != nil
+	if in.Timed && isOfProgram(n.strategy.Function) && !funccode.WritesVariable(reflect.ValueOf(n.strategy.Function)) {
+		in.Timestamps = keysample.OfTimestamps(n.strategy.Function)
+	}
+	return in
 }
 
 // sampleKeys describes the functions by which the operator finds its keyed state.

@@ -13,20 +13,32 @@ import (
 // recordVerbs are those whose functions get only a record, and no accumulator.
 var recordVerbs = []string{"Process", "Map", "TryMap", "FlatMap", "Filter", "CoMap", "CoFlatMap"}
 
-// warnOfMaps finds functions that seem to keep their state in a captured map or a package variable.
-func (n *Node) warnOfMaps() {
-	bringsMap := func(in operators.Input) bool { return mayHaveMap(in.Go, maxSampleDepth) }
-	if n.plan.IsBatch() || !slices.Contains(recordVerbs, n.Verb) || slices.ContainsFunc(n.inputs, bringsMap) {
+// warnOfVariables finds functions that seem to keep their state in a captured variable or a package variable.
+func (n *Node) warnOfVariables() {
+	if n.plan.IsBatch() || !slices.Contains(recordVerbs, n.Verb) {
 		return
 	}
+	bringsMap := func(in operators.Input) bool { return mayHaveMap(in.Go, maxSampleDepth) }
+	warn := func(what string) {
+		n.plan.Warn(fmt.Sprintf("%s: %q seems to write to a Go %s that outlives the call. No checkpoint has such a "+
+			"%[3]s, so a restart, rescale or upgrade resets it: keep totals in state, and a cache in a processor's "+
+			`field with the tag state:"transient"`, n.Position, n.Name, what))
+	}
 	for _, call := range n.calls {
-		f := reflect.ValueOf(call)
-		if f.Kind() == reflect.Func && !f.IsNil() && !function.IsBuiltIn(funccode.Name(f)) && funccode.FillsMap(f) {
-			n.plan.Warn(fmt.Sprintf("%s: %q seems to write to a Go map that outlives the call. No checkpoint has such a "+
-				"map, so a restart, rescale or upgrade resets it: keep totals in state, and a cache in a processor's "+
-				`field with the tag state:"transient"`, n.Position, n.Name))
+		switch {
+		case !isOfProgram(call):
+		case !slices.ContainsFunc(n.inputs, bringsMap) && funccode.FillsMap(reflect.ValueOf(call)):
+			warn("map")
+		case funccode.WritesVariable(reflect.ValueOf(call)):
+			warn("variable")
 		}
 	}
+}
+
+// isOfProgram reports whether a value is a function that the user has written.
+func isOfProgram(call any) bool {
+	f := reflect.ValueOf(call)
+	return f.Kind() == reflect.Func && !f.IsNil() && !function.IsBuiltIn(funccode.Name(f))
 }
 
 func mayHaveMap(t reflect.Type, depth int) bool {

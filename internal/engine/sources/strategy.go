@@ -17,6 +17,7 @@ const (
 // Strategy is a stream.WatermarkStrategy without its record type. Spans of event time are in milliseconds.
 type Strategy struct {
 	Millis       any              // the func(P) int64 that gives timestamps, see records.Output
+	Function     any              // the function of the program that Millis is or calls; may be nil
 	SourceTime   bool             // timestamps come from the reader
 	Delay        int64            // by which records may be out of order
 	MaxAhead     int64            // 0: no bound

@@ -48,8 +48,9 @@ func isVariable(address uintptr) bool {
 // Effects describes a function together with those that it calls.
 type Effects struct {
 	// OnlyComputes says that they do no I/O, take no lock, write to no map, neither recurse nor loop outside a library,
-	// and ask neither for the time nor for the local zone. They may panic.
+	// and do not ask for the time. They may panic.
 	OnlyComputes  bool
+	UsesLocalZone bool
 	UsesVariables bool   // that it captures, or of a package
 	Shape         []byte // like Shape for all that were read, without their names
 }
@@ -64,10 +65,14 @@ func EffectsOf(f reflect.Value, hasMethods bool) Effects {
 		verdict, seen := verdicts[address]
 		switch {
 		case name == "":
-			return address != localZone
+			e.UsesLocalZone = e.UsesLocalZone || address == localZone
+			return true
+		case name == "time.Time.Local", beginsWithAny(name, []string{"time.Unix", "time.Parse"}):
+			e.Shape, e.UsesLocalZone = append(e.Shape, name...), true
+			return true
 		case beginsWithAny(name, computingCalls), beginsWithAny(name, harmlessCalls):
 			e.Shape = append(e.Shape, name...)
-			return name != "time.Time.Local" && !callsBack(name, hasMethods)
+			return !callsBack(name, hasMethods)
 		case seen, beginsWithAny(name, systemCalls), len(verdicts) == maxCallees:
 			return verdict
 		}
@@ -89,9 +94,7 @@ func EffectsOf(f reflect.Value, hasMethods bool) Effects {
 
 // FillsMap reports whether a function, with those of its package that it calls, writes to a map and makes none.
 func FillsMap(f reflect.Value) bool {
-	own, _, _ := strings.Cut(nameAt(f.Pointer()), "[")
-	folder := strings.LastIndex(own, "/") + 1
-	own = own[:folder+strings.Index(own[folder:], ".")+1]
+	own := packageOf(f)
 	fills, functions := false, []uintptr{f.Pointer()}
 	for i := 0; i < min(len(functions), maxCallees); i++ {
 		c := readAt(f, functions[i])
@@ -108,6 +111,30 @@ func FillsMap(f reflect.Value) bool {
 		}
 	}
 	return fills
+}
+
+// WritesVariable reports whether a function writes to a variable that it captures, or whether it or the functions of
+// its package that it calls write to a package variable. It finds that only on amd64.
+func WritesVariable(f reflect.Value) bool {
+	own, functions := packageOf(f), []uintptr{f.Pointer()}
+	for i := 0; i < min(len(functions), maxCallees); i++ {
+		if writesVariable(textAt(f, functions[i]), functions[i], own, i == 0 && captures(f.Interface())) {
+			return true
+		}
+		for _, target := range readAt(f, functions[i]).targets {
+			if strings.HasPrefix(nameAt(target), own) && isEntry(target) && !slices.Contains(functions, target) {
+				functions = append(functions, target)
+			}
+		}
+	}
+	return false
+}
+
+// packageOf returns how the names in the package of a function begin.
+func packageOf(f reflect.Value) string {
+	name, _, _ := strings.Cut(nameAt(f.Pointer()), "[")
+	folder := strings.LastIndex(name, "/") + 1
+	return name[:folder+strings.Index(name[folder:], ".")+1]
 }
 
 func isEntry(address uintptr) bool {

@@ -39,18 +39,23 @@ type instruction struct {
 
 func read(f reflect.Value) code { return readAt(f, f.Pointer()) }
 
-// readAt reads the function at an address. f is any function, from which a pointer into the code can be derived.
+// textAt copies the function at an address. f is any function, from which a pointer into the code can be derived.
 //
 //go:nocheckptr
-func readAt(f reflect.Value, entry uintptr) (c code) {
+func textAt(f reflect.Value, entry uintptr) []byte {
 	if runtime.GOOS != "linux" && runtime.GOOS != "darwin" || entry == 0 { // Elsewhere code may be execute-only.
-		return c
+		return nil
 	}
 	size := sort.Search(maxCode, func(n int) bool {
 		there := runtime.FuncForPC(entry + uintptr(n))
 		return there == nil || there.Entry() != entry
 	})
-	text := slices.Clone(unsafe.Slice((*byte)(unsafe.Add(f.UnsafePointer(), int(entry-f.Pointer()))), size))
+	return slices.Clone(unsafe.Slice((*byte)(unsafe.Add(f.UnsafePointer(), int(entry-f.Pointer()))), size))
+}
+
+func readAt(f reflect.Value, entry uintptr) (c code) {
+	text := textAt(f, entry)
+	size := len(text)
 	c.straight = true
 	for at := 0; at < size; {
 		pc := entry + uintptr(at)

@@ -1,0 +1,5 @@
+//go:build !amd64
+
+package funccode
+
+func writesVariable([]byte, uintptr, string, bool) bool { return false }
