@@ -98,6 +98,7 @@ func openOutput(ctx *stream.RuntimeContext, c *sinkConfig) (_ *output, err error
 	if err := o.restoreNumber(); err != nil {
 		return nil, fmt.Errorf("output directory: %w", err)
 	}
+	o.warnOfRepeatedOutput()
 	o.restoreSchedule()
 	return o, o.findLeftovers()
 }

@@ -234,6 +234,20 @@ func TestDisconnectedSubscriberGetsEverything(t *testing.T) {
 	r.until("all was dropped", func() bool { return r.memory == 0 && r.disk == 0 })
 }
 
+func TestALateFirstSubscriberGivesAWarning(t *testing.T) {
+	for _, missed := range []int{0, 100} {
+		var log bytes.Buffer
+		handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})
+		r := newRig(t, func(c *serverConfig) { c.log = slog.New(handler) })
+		r.write(missed)
+		r.subscribe("late", nil)
+		r.until("the subscriber has come", func() bool { return len(r.handlers) == 1 })
+		if strings.Contains(log.String(), "netty.WaitFor") != (missed > 0) {
+			t.Errorf("after %d records: %q", missed, &log)
+		}
+	}
+}
+
 // A failed spill is retried periodically. Meanwhile the publisher waits or drops the subscriber, and can still close.
 func TestFailedSpillIsRetried(t *testing.T) {
 	for _, how := range []Slow{Spill, Drop} {

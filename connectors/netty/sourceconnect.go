@@ -159,6 +159,10 @@ func (s *NettySource[T]) applyChange(change *subscription.Item) error {
 	s.in.unlock()
 	switch outcome.Verdict {
 	case subscription.Continue:
+		if outcome.Repeats {
+			s.ctx.Log().Warn("the publisher has restarted from an earlier state, so this job may read records twice: "+
+				"exactly-once delivery prevents that", "topic", s.topic)
+		}
 	case subscription.RollBack:
 		s.ctx.Log().Warn("the publisher rolled back past records that this job has read",
 			"topic", s.topic, "rollBackTo", outcome.Checkpoint)

@@ -189,6 +189,11 @@ func (s *NettyServer) position(x *subscriber, in *hello, j *journal, fresh bool,
 		if err != nil {
 			return nil, nil, err
 		}
+		isFirst := !s.served && len(s.subscribers) == 0 && !in.Restored
+		if isFirst && begin > 0 && in.Delivery.retains() && s.cfg.requestSnapshot == nil && in.Start.Checkpoint == 0 {
+			s.cfg.log.Warn("the first subscriber misses what was published before it connected: let the sink wait for "+
+				"it with netty.WaitFor", "topic", s.cfg.topic, "subscriber", in.Name)
+		}
 		x.Positions = append(x.Positions, topicwire.Shares{ID: j.id, Shares: []topicwire.Share{{From: 0, To: s.cfg.groups, Generation: s.cfg.generation, Number: begin}}})
 		acked = len(x.Positions) - 1
 	}

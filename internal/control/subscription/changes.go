@@ -84,6 +84,7 @@ const (
 type Outcome struct {
 	Verdict    Verdict
 	Checkpoint int64
+	Repeats    bool // the Reader continues, although the publisher has gone back behind records that it has read
 }
 
 // findings describes how a publisher's rollback affects the records that the source has read.
@@ -110,10 +111,12 @@ func (r *Reader) Apply(receiver *Receiver, change *Item) Outcome {
 	switch {
 	case changesLost:
 		return Outcome{Verdict: TableChangesLost}
-	case !r.cfg.Guarantee.exact() || !found.invalid:
+	case !found.invalid:
 		return Outcome{}
 	case receiver.EndFinal: // A publisher that is rescaled after its end only repeats the end of input.
 		return Outcome{}
+	case !r.cfg.Guarantee.exact():
+		return Outcome{Repeats: true}
 	case len(found.restarted) > 0:
 		r.forgetFinal(found.restarted)
 		return Outcome{Verdict: FinalRecordsLost}

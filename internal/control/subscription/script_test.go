@@ -195,6 +195,9 @@ func (s *script) frame(a arguments, h frame.Header) {
 func (s *script) apply(change *Item) bool {
 	switch outcome := s.reader.Apply(s.receiver, change); outcome.Verdict {
 	case Continue:
+		if outcome.Repeats {
+			s.say("records may repeat")
+		}
 		return true
 	case RollBack:
 		s.say("roll back to %d", outcome.Checkpoint)
