@@ -167,13 +167,13 @@ func TestStoredRootsDoNotCountAsFiles(t *testing.T) {
 	roots := []watchstate.Root{{Path: 1, ID: 2, Mount: 3}, {Path: 4, ID: 5, Mount: 6}}
 	all := watchstate.Fingerprints{7: 8}
 	for changed := range 2 {
-		state := all.EncodeWith(roots, make([]watchstate.Folder, changed)...)
-		gotRoots, _, err := watchstate.Roots(state)
+		state := (&watchstate.History{Roots: roots}).AddTo(all.Encode())
+		history, err := watchstate.HistoryOf(state)
 		must(t, err)
 		got, err := watchstate.Decode(state)
 		must(t, err)
-		if got[7] != 8 || got.Missing(all) != changed || !slices.Equal(gotRoots, roots) {
-			t.Errorf("%d changed: %v, %v", changed, got, gotRoots)
+		if got[7] != 8 || got.Missing(all) != changed || !slices.Equal(history.Roots, roots) {
+			t.Errorf("%d changed: %v, %v", changed, got, history.Roots)
 		}
 		all.CountChanged()
 	}

@@ -2,17 +2,13 @@ package file
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/engine/drops"
 	"github.com/flink-go/flink-go/internal/engine/flush"
-	"github.com/flink-go/flink-go/internal/format/watchstate"
 	"github.com/flink-go/flink-go/internal/sys/memory"
 )
 
@@ -49,108 +45,39 @@ func MaxAge(d time.Duration) Option {
 
 // watchFiles reports a split for each file, again and again. The runtime drops those that it knows.
 func (c *config) watchFiles(ctx *stream.RuntimeContext, found func(...stream.Split)) error {
-	noticed, refused := map[string]bool{}, map[string]bool{}
+	noticed := map[string]bool{}
 	notice := func(message, path string) {
 		if !noticed[message+path] {
 			noticed[message+path] = true
 			drops.Notice(ctx.Log(), message, "path", path)
 		}
 	}
-	stored, err := watchstate.Decode(ctx.DiscoveryState())
+	l, err := restoreLedger(c, ctx.DiscoveryState(), func(message, path string) {
+		drops.Notice(ctx.Log(), message, "path", path)
+	})
 	if err != nil {
 		return stream.Permanent(err)
 	}
-	storedRoots, storedFolders, err := watchstate.Roots(ctx.DiscoveryState())
-	if err != nil {
-		return stream.Permanent(fmt.Errorf("decode the watched directories: %w", err))
-	}
-	var previous map[string]sighting
 	for {
 		roots := c.roots()
 		files, err := c.find(ctx.Context(), notice)
-		if err != nil && (previous == nil || ctx.Context().Err() != nil) {
+		if err != nil && (l.seen == nil || ctx.Context().Err() != nil) {
 			return err
 		}
-		var currentRoots []watchstate.Root
+		var next *listing
 		if err == nil {
-			currentRoots, err = checkListing(files, roots, storedRoots, stored)
-		}
-		prefixes := c.withSelections(c.prefixes(roots))
-		n := naming{stored: stored, folders: storedFolders, prefixes: prefixes, notice: notice, refused: refused}
-		if err == nil {
-			files = slices.DeleteFunc(files, c.ignores)
-			err = n.assign(ctx.Context(), files, previous)
+			next, err = l.judge(ctx.Context(), files, roots, time.Now())
 		}
 		if err != nil { // a partial listing would make the runtime forget files, and read them again
 			drops.Notice(ctx.Log(), "listing the input failed and is tried again", "cause", err)
 			flush.ListingFailed(ctx.Context(), err)
-		} else {
-			var splits []stream.Split
-			current := make(watchstate.Fingerprints, len(stored))
-			if splits, previous, err = c.splitPerFile(ctx, files, n.names, roots, previous, stored, current); err != nil {
-				return err
-			}
-			current.CountForgotten(stored)
-			folders := n.foldersAfter(files)
-			// The state comes first, so that no checkpoint has a file without its fingerprint.
-			if !maps.Equal(stored, current) || !slices.Equal(storedRoots, currentRoots) ||
-				!slices.Equal(storedFolders, folders) {
-				stored, storedRoots, storedFolders = current, currentRoots, folders
-				ctx.SetDiscoveryState(stored.EncodeWith(storedRoots, folders...))
-			}
-			found(splits...)
+		} else if err := l.accept(next, ctx.SetDiscoveryState, found); err != nil {
+			return err
 		}
 		if _, err := flush.AwaitListing(ctx.Context(), c.watch); err != nil {
 			return err
 		}
 	}
-}
-
-// ignores tells whether a file is too old, or empty. An empty file may be one whose writer has yet to flush.
-func (c *config) ignores(f part) bool {
-	return f.Size == 0 || c.maxAge > 0 && time.Since(f.Modified) > c.maxAge
-}
-
-// sighting is what the last listing showed of a file.
-type sighting struct {
-	split   stream.Split
-	settled bool // it may have been read, so a change is worth a warning
-}
-
-// splitPerFile compares a listing with the one before, which may be that of a restored checkpoint, and fills after.
-func (c *config) splitPerFile(
-	ctx *stream.RuntimeContext, files []part, names []string, roots []directory, previous map[string]sighting,
-	before, after watchstate.Fingerprints,
-) ([]stream.Split, map[string]sighting, error) {
-	var splits []stream.Split
-	current := make(map[string]sighting, len(previous))
-	for i, f := range files {
-		s, known := previous[f.Path]
-		path, content := watchstate.Of(names[i], f.Size, f.Modified)
-		was, listed := before[path]
-		after[path] = content
-		if listed && was != content && (s.settled || !known) {
-			after.CountChanged()
-			drops.Notice(ctx.Log(), "a watched file has changed, and is not read again: rename it to have all of it "+
-				"read; write files under a name that begins with a dot, and give each a new name when it is complete",
-				"path", shown(f.Path))
-		}
-		if !known {
-			f.To, f.Watched, f.Listed, f.Root = 0, true, time.Now().UTC(), rootOf(f, roots)
-			data, err := json.Marshal([]part{f})
-			if err != nil {
-				return nil, nil, fmt.Errorf("encode split: %w", err)
-			}
-			s.split = stream.Split{ID: names[i], Data: data}
-		}
-		current[f.Path] = sighting{s.split, listed && was == content || !known && c.isOld(f.Modified)}
-		splits = append(splits, s.split)
-	}
-	if len(splits) > maxWatchedFiles {
-		return nil, nil, fmt.Errorf("%d files are watched, more than %d: delete old ones or set file.MaxAge",
-			len(splits), maxWatchedFiles)
-	}
-	return splits, current, nil
 }
 
 // isOld tells whether a file was last modified more than an interval ago. Times may be whole seconds.

@@ -67,7 +67,7 @@ func TestWatchReadsABacklogThatHasMoved(t *testing.T) {
 	s.wantRead([]string{"a-0", "b-0"})
 }
 
-func TestWatchRefusesANewFileAtTheFormerPathOfAnother(t *testing.T) {
+func TestWatchReadsANewFileAtTheFormerPathOfAnother(t *testing.T) {
 	s := newService(t)
 	s.dir = "in/today"
 	check(t, os.Mkdir(s.dir, 0o700))
@@ -76,27 +76,24 @@ func TestWatchRefusesANewFileAtTheFormerPathOfAnother(t *testing.T) {
 	s.dir = "in"
 	check(t, errors.Join(os.Rename("in/today", "in/done"), os.Mkdir("in/today", 0o700)))
 	deliver(t, "in", "b", "b-0\n")
-	deliverOnce := sync.OnceFunc(func() { deliver(t, "in/today", "a", "c-0\n") })
-	s.runUntil("the refusal", func() bool {
+	deliverOnce := sync.OnceFunc(func() { deliver(t, "in/today", "a", "a-1\n") })
+	s.runUntil("the new file", func() bool {
 		if s.hasRead("b-0")() {
 			deliverOnce()
 		}
-		return strings.Contains(s.told(), "cannot tell them apart")
+		return s.hasRead("a-1")()
 	})
-	check(t, os.Rename("in/today/a", "in/c"))
-	s.wantRead([]string{"a-0", "b-0", "c-0"})
+	deliver(t, "in", "c", "c-0\n")
+	s.wantRead([]string{"a-0", "b-0", "a-1", "c-0"})
 }
 
-func TestWatchReadsNamesakesButDoesNotReturnBlindly(t *testing.T) {
+func TestWatchReadsNamesakesAndReturnsToItsFormerDirectory(t *testing.T) {
 	s := afterOneFile(t)
 	s.dir = t.TempDir()
 	deliver(t, s.dir, "a", "a-1\n")
 	s.wantRead([]string{"a-0", "a-1"})
 	s.dir = "in"
-	s.wantTold("no longer knows")
-	check(t, os.Remove("in/a"))
 	deliver(t, "in", "b", "b-0\n")
-	check(t, os.Chtimes("in/b", time.Time{}, time.Now()))
 	s.wantRead([]string{"a-0", "a-1", "b-0"})
 }
 
@@ -146,4 +143,20 @@ func TestASourceCannotStopWatching(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "keep watching") {
 		t.Errorf("got %v", err)
 	}
+}
+
+// The runtime forgets a name only at a checkpoint, and the service takes none.
+func TestWatchReadsANameThatIsUsedAgain(t *testing.T) {
+	s := afterOneFile(t)
+	check(t, os.Remove("in/a"))
+	deliver(t, "in", "b", "b-0\n")
+	reuse := sync.OnceFunc(func() { deliver(t, "in", "a", "a-1\n") })
+	s.runUntil("the second file of that name", func() bool {
+		if s.hasRead("b-0")() {
+			reuse()
+		}
+		return s.hasRead("a-1")()
+	})
+	deliver(t, "in", "c", "c-0\n")
+	s.wantRead([]string{"a-0", "a-1", "b-0", "c-0"})
 }

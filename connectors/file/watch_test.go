@@ -60,7 +60,7 @@ func (s *service) runUntil(what string, condition func() bool) {
 			lines := stream.From(env, file.WithPath(file.Lines(s.dir, watch))).UID("in")
 			stream.ForEach(lines, func(line file.Record[string]) error {
 				name, _, _ := strings.Cut(line.Value, "-")
-				if line.Path != s.dir+"/"+name && line.Path != "in/done/"+name {
+				if line.Path != s.dir+"/"+name && line.Path != "in/done/"+name && line.Path != "in/today/"+name {
 					s.t.Errorf("%s has the path %s", line.Value, line.Path)
 				}
 				s.mu.Lock()
@@ -208,7 +208,7 @@ func TestWatchReadsAReplacedFileUnderANewName(t *testing.T) {
 	deliver(t, "in", "a", "a-0\n")
 	s.runUntil("the file", s.hasRead("a-0"))
 	deliver(t, "in", "a", "b-replacement\n")
-	s.runUntil("the warning", func() bool { return strings.Contains(s.told(), "rename it to have all of it read") })
+	s.runUntil("the warning", func() bool { return strings.Contains(s.told(), "copy it to a new name") })
 	check(t, os.Rename("in/a", "in/b"))
 	s.wantRead([]string{"a-0", "b-replacement"})
 }

@@ -2,6 +2,7 @@
 package watchstate
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -57,14 +58,15 @@ func (all Fingerprints) Missing(later Fingerprints) int {
 // CountChanged counts a file whose earlier content is gone.
 func (all Fingerprints) CountChanged() { all[forgottenKey]++ }
 
-// Except returns the hashes of size and time of all files but some.
-func (all Fingerprints) Except(paths map[uint64]bool) map[uint32]bool {
-	others := map[uint32]bool{}
+// Except returns the files that a later listing lacks, in the order of their keys.
+func (all Fingerprints) Except(later Fingerprints) (others []Gone) {
 	for path, content := range all {
-		if !paths[path] && path != forgottenKey {
-			others[content] = true
+		_, listed := later[path]
+		if !listed && path != forgottenKey {
+			others = append(others, Gone{Path: path, Content: content})
 		}
 	}
+	slices.SortFunc(others, func(a, b Gone) int { return cmp.Compare(a.Path, b.Path) })
 	return others
 }
 
