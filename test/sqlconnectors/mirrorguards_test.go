@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/internal/sql/mirror"
 	"github.com/flink-go/flink-go/internal/testkit/mysqltest"
 )
@@ -235,6 +236,27 @@ func TestMirrorAsksBeforeItDeletesMuch(t *testing.T) {
 	must(t, err)
 	m.await("copy.t", isLive, `"rows":20,"differ":0`, `"filtered":180`)
 	db.awaitCopy("t", "SELECT * FROM t WHERE id <= 20")
+
+	db.awaitCheckpoint()
+	m.file = strings.Replace(m.file, "id <= 20", "id <= 17", 1)
+	m.restart()
+	db.awaitCopy("t", "SELECT * FROM t WHERE id <= 17")
+	m.awaitWarning("a comparison deletes rows that only the target has")
+}
+
+func (m *mirrorJob) awaitWarning(text string) {
+	client, err := rest.New("127.0.0.1:"+m.port, rest.Options{})
+	must(m.t, err)
+	defer client.Close()
+	jobs, err := client.Jobs(m.t.Context())
+	must(m.t, err)
+	eventually(m.t, func() error {
+		warnings, err := client.Warnings(m.t.Context(), jobs[0].ID)
+		if err == nil && !strings.Contains(fmt.Sprint(warnings), text) {
+			err = fmt.Errorf("the job has the warnings %v", warnings)
+		}
+		return err
+	})
 }
 
 func TestMirrorFailsATableWhoseKeysCollide(t *testing.T) {
