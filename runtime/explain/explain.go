@@ -419,7 +419,7 @@ func eventTime(f *Facts) (Finding, bool) {
 			}
 			for k, t := range f.Vertices[up].Subtasks {
 				if t.OutWatermark >= ahead || !v.waitsFor(up, &t, reached) || f.stillFor(&t) < idleAfter ||
-					t.Held >= heldShare {
+					t.Held >= heldShare || f.ago(t.Measured) >= stale {
 					continue
 				}
 				if p := f.origin(place{up, k}); needed && f.Vertices[p.vertex].lacksEventTime() {

@@ -144,12 +144,21 @@ func TestExplain(t *testing.T) {
 		}, CheckpointStuck, -1, "No checkpoint begins"},
 		"a silent split": {func() *Facts {
 			f := running()
-			f.Vertices[0].Subtasks[1] = Subtask{Idle: 1, Since: now - 20_000, Silent: 20_000, InWatermark: NoWatermark, OutWatermark: now - 20_000}
+			f.Vertices[0].Subtasks[1] = Subtask{Idle: 1, Since: now - 20_000, Silent: 20_000, Measured: now,
+				InWatermark: NoWatermark, OutWatermark: now - 20_000}
 			for k := range f.Vertices[1].Subtasks {
 				f.Vertices[1].Subtasks[k].InWatermark = now - 20_000
 			}
 			return f
 		}, IdleSource, 0, "subtask 1 of source has had no record for 20s"},
+		"a subtask that has never reported": {func() *Facts {
+			f := running()
+			f.Vertices[0].Subtasks[1] = Subtask{Started: now - 20_000, InWatermark: NoWatermark, OutWatermark: NoWatermark}
+			for k := range f.Vertices[1].Subtasks {
+				f.Vertices[1].Subtasks[k].InWatermark = NoWatermark
+			}
+			return f
+		}, Unknown, 0, "has reported no metrics"},
 		"a silent split that nobody waits for": {func() *Facts {
 			f := running()
 			f.Vertices[0].Subtasks[1] = Subtask{Idle: 1, Since: now - 90_000, Silent: 90_000, Measured: now, OutWatermark: now - 90_000}

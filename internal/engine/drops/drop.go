@@ -41,7 +41,7 @@ var dropTexts = map[Reason]struct{ what, cause string }{
 	Malformed: {"skipped %d malformed record%s", "the input could not be decoded and the source is set to skip"},
 	Missing:   {"missed up to %d record%s", "they were discarded upstream while this job was slow or disconnected"},
 	Gap: {"skipped %d gap%s of unknown size",
-		"the publisher restarted without its state, or the input was removed before it was read"},
+		"a feed was disconnected, a publisher restarted without its state, or input was removed before it was read"},
 	Unmatched: {"ignored %d retraction%s", "the changelog updates or deletes a row that it never inserted, " +
 		"or does not repeat the old row exactly"},
 	Null: {"dropped %d row%s with NULL", "a NOT NULL or key column of the sink has no value, and " +
