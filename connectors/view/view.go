@@ -26,7 +26,7 @@ func Latest[T any, K comparable](name string, key func(T) K) stream.Sink[T] {
 
 // Pairs returns the sink of a view that has the last result of a keyed aggregate, such as stream.Sum, for each key.
 func Pairs[K comparable, V any](name string) stream.Sink[stream.Pair[K, V]] {
-	return Table(name,
+	return sink(&service.View{Name: name}, // No edit of the program changes this key function, so none is compared.
 		func(p stream.Pair[K, V]) K { return p.Key },
 		func(p stream.Pair[K, V]) (V, bool) { return p.Value, true })
 }
@@ -34,7 +34,11 @@ func Pairs[K comparable, V any](name string) stream.Sink[stream.Pair[K, V]] {
 // Table returns the sink of a view in which each record sets the value of its key, or deletes the key if value returns
 // false.
 func Table[T any, K comparable, V any](name string, key func(T) K, value func(T) (V, bool)) stream.Sink[T] {
-	v := &service.View{Name: name, Row: reflect.TypeFor[stream.Pair[K, V]](), KeyFunction: key}
+	return sink(&service.View{Name: name, KeyFunction: key}, key, value)
+}
+
+func sink[T any, K comparable, V any](v *service.View, key func(T) K, value func(T) (V, bool)) stream.Sink[T] {
+	v.Row = reflect.TypeFor[stream.Pair[K, V]]()
 	v.Key = func(keys *servicewire.Keys, record any) (string, error) { return keys.Text(new(key(*record.(*T)))) }
 	v.Fill = func(row, record any) (exists bool) {
 		p := row.(*stream.Pair[K, V])

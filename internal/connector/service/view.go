@@ -28,7 +28,7 @@ type View struct {
 	// Row is the type of the state of a key: a struct of the key and the value. The state has the program's types, so
 	// that upgrades check and migrate it as any other.
 	Row reflect.Type
-	// KeyFunction is that of the program.
+	// KeyFunction is that of the program, or nil.
 	KeyFunction any
 	// Key returns the text of the key of *record.
 	Key func(keys *servicewire.Keys, record any) (string, error)
