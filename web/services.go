@@ -135,6 +135,9 @@ func (s *Server) readView(ctx context.Context, q *query) (any, error) {
 	if err != nil {
 		return nil, serviceError(err)
 	}
+	if len(q.values["key"]) > 1 || len(q.values["after"]) > 1 {
+		return nil, invalid("Query parameters key and after may be given only once: send a request for each key")
+	}
 	client := serviceclient.New(s.locate, viewWait)
 	defer client.Close()
 	view, err := client.OpenView(ctx, q.params["view"], nil, nil)

@@ -15,7 +15,7 @@ import (
 //	200  A committed checkpoint has the records.
 //	400  A record is malformed, has an unknown field or lacks its ID.
 //	408  The body has not arrived within the server's ReadTimeout, or else within a minute.
-//	413  The records exceed MaxSendBytes.
+//	413  The body exceeds MaxSendBytes.
 //	415  The body is compressed.
 //	429  The job is under backpressure.
 //	503  The job is not available.
@@ -50,11 +50,21 @@ func (in *Input[T]) post(w http.ResponseWriter, r *http.Request) (Token, error) 
 	if body, err = jsonText(body, r.Header); err != nil {
 		return Token{}, err
 	}
-	records, err := servicewire.DecodeRecords[T](bytes.NewReader(body), body[0] == '[' && !in.isArray)
+	inArray := body[0] == '[' && !in.isArray
+	records, err := servicewire.DecodeRecords[T](bytes.NewReader(body), inArray)
 	if err != nil {
 		return Token{}, err
 	}
-	return in.send(r.Context(), records, false)
+	token, err := in.send(r.Context(), records, false)
+	if !errors.Is(err, ErrTooLarge) {
+		return token, err
+	}
+	// The fields that the body leaves out have made it too large, so the records go as they came.
+	texts, err := servicewire.DecodeRecords[json.RawMessage](bytes.NewReader(body), inArray)
+	if err != nil {
+		return Token{}, err
+	}
+	return (&Input[json.RawMessage]{name: in.name, input: in.input}).send(r.Context(), texts, false)
 }
 
 func statusOf(err error) int {

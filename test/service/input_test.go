@@ -200,3 +200,11 @@ func TestFeedSubscribesAgainAndReportsItsGaps(t *testing.T) {
 	wantText(t, &got, "1 trades ping;2 trades ping;3 trades ping;")
 	wantText(t, &g.log, "was interrupted")
 }
+
+func TestLimitIsThatOfTheBodyAndAKeyIsGivenOnce(t *testing.T) {
+	g := start(t, "", func(env *stream.Env) { sumUp(input.From[order](env, "orders")) })
+	orders, spent := openShop(t, g.Client())
+	wantText(t, request(orders.Handler(), "POST", "/", strings.Repeat(`{"price":1}`+"\n", 40_000)), "200 ")
+	wantSpent(t, spent, "", 40_000, must(orders.Send(t.Context())))
+	wantText(t, request(g.Dashboard(), "GET", "/views/spent?key=a&key=b", ""), "400 ")
+}
