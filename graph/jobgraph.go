@@ -178,6 +178,7 @@ type Operator struct {
 	Coordinated bool            `json:"coordinated,omitempty"` // source with split assignment or watermark alignment
 	Provisional bool            `json:"provisional,omitempty"` // source whose input an upstream job may roll back
 	Topic       string          `json:"topic,omitempty"`       // job pipeline topic that the source reads
+	Input       string          `json:"input,omitempty"`       // name under which clients push records to the source
 	// CleansUp marks a sink of a staged job that removes the leftovers of earlier attempts when it opens.
 	CleansUp bool `json:"cleansUp,omitempty"`
 }

@@ -52,6 +52,7 @@ type StreamNode struct {
 	CleansUp         bool   // see Operator
 	Label            string // see Origin
 	Settles          bool   // see JobGraph
+	InputName        string // see Operator.Input
 	Unrepeatable     string // why a source cannot replay from a checkpointed position; "" if it can
 	Traits           string // see Origin
 	Disorder         string // see VertexScaling

@@ -218,6 +218,7 @@ func (t *translation) vertex(chain *Chain) JobVertex {
 		parts = append(parts, id.String())
 		v.Operators = append(v.Operators, Operator{
 			ID: id, UID: n.UID, Name: n.Name, Stateful: n.Stateful, States: statesOf(n), Coordinated: n.Coordinated, Provisional: n.Provisional, Topic: n.Topic,
+			Input:    n.InputName,
 			CleansUp: n.CleansUp && t.sg.Config.Staged(),
 		})
 	}

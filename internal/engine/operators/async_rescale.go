@@ -78,6 +78,13 @@ func (n *asyncOperator) AwaitPending(b *operator.Barrier) {
 	}
 }
 
+// BeforeBarrier implements operator.Forwarder, for what the chain has emitted since AwaitPending.
+func (n *asyncOperator) BeforeBarrier() {
+	if n.base.Inputs[0].Route.Awaited {
+		n.awaitCalls(nil)
+	}
+}
+
 // awaitCalls waits until nothing is under way. It cannot yield to the mailbox, from which the barrier may have come.
 func (n *asyncOperator) awaitCalls(giveUp <-chan time.Time) {
 	if n.again != nil {

@@ -15,7 +15,14 @@ const eventTimeVerb = "EventTime"
 // SetWatermarkInterval sets the time between periodic watermarks; 0 disables them.
 func (p *Plan) SetWatermarkInterval(d time.Duration) { p.watermarkInterval = d }
 
-func (p *Plan) pace() sources.Pace { return sources.PaceOf(p.watermarkInterval, p.IsBatch()) }
+func (p *Plan) pace() sources.Pace {
+	pace := sources.PaceOf(p.watermarkInterval, p.IsBatch())
+	pace.Prompt = len(p.services.inputs) > 0 // A token stands for all that its records cause.
+	if pace.Prompt && p.watermarkInterval < 0 {
+		pace.Waiting = 0 // A barrier follows each call anyway, except in a test.
+	}
+	return pace
+}
 
 // EventTime assigns timestamps and generates watermarks. Directly after a source it becomes part of that source and
 // returns f. Elsewhere it adds an operator.
@@ -65,7 +72,7 @@ func sourceOf(parts []part) *Node {
 func upstreamOf(eventTime *Node) sources.Upstream {
 	plan := eventTime.plan
 	parallelism := func(n *Node) int { return cmp.Or(n.Parallelism, plan.config.Parallelism) }
-	u := sources.Upstream{Bounded: true, Sequential: true, Untimed: eventTime.afterUntimed}
+	u := sources.Upstream{Bounded: true, Sequential: true, Pushed: true, Untimed: eventTime.afterUntimed}
 	seen := map[*Node]bool{}
 	for queue := []*Node{eventTime}; len(queue) > 0; queue = queue[1:] {
 		n := queue[0]
@@ -78,11 +85,11 @@ func upstreamOf(eventTime *Node) sources.Upstream {
 			switch src := from.source; {
 			case seen[from]:
 			case from.Verb == eventTimeVerb, src != nil && src.Strategy != nil:
-				u.Bounded = false
+				u.Bounded, u.Pushed = false, false
 			case src == nil:
 				queue = append(queue, from)
 			default:
-				u.Bounded = u.Bounded && src.Bounded
+				u.Bounded, u.Pushed = u.Bounded && src.Bounded, u.Pushed && from.InputName != ""
 				if src.Enumerate != nil {
 					u.Links = append(u.Links, src.Link)
 				}

@@ -7,6 +7,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/engine/operators"
+	"github.com/flink-go/flink-go/internal/engine/sources"
 )
 
 // This file has what a job needs so that its pushed inputs and its views keep their promises; see
@@ -35,6 +36,7 @@ func (f *Stream) toOperator(sink Sink) *Node {
 type services struct {
 	inputs, views map[*Node]string
 	host          any
+	intake        *sources.Intake
 }
 
 // SetHost says that the job is embedded. host is its *servicewire.Local.
@@ -43,8 +45,30 @@ func (p *Plan) SetHost(host any) { p.services.host = host }
 // Host is nil unless the job is embedded.
 func (p *Plan) Host() any { return p.services.host }
 
+// Intake returns that of the job, which has sources only if the job resumes.
+func (p *Plan) Intake() *sources.Intake {
+	if p.services.intake == nil {
+		p.services.intake = sources.NewIntake()
+	}
+	return p.services.intake
+}
+
+// ReadsOnlyIntake reports whether all sources are those of the Intake.
+func (p *Plan) ReadsOnlyIntake() bool {
+	others := -p.Intake().Sources()
+	for _, n := range p.nodes {
+		if n.source != nil {
+			others++
+		}
+	}
+	return others == 0
+}
+
 // ServeInput says that clients push the records of a source.
-func (n *Node) ServeInput(name string) { n.serve(&n.plan.services.inputs, "input", name) }
+func (n *Node) ServeInput(name string) {
+	n.InputName = name
+	n.serve(&n.plan.services.inputs, "input", name)
+}
 
 // ServeView says that clients read the state of a sink.
 func (n *Node) ServeView(name string) { n.serve(&n.plan.services.views, "view", name) }
@@ -95,6 +119,31 @@ func (p *Plan) prepareServices() {
 	}
 	if len(s.inputs) > 0 {
 		p.keepCheckpoints()
+		p.keepOrderUntilEventTime(pushed)
+	}
+}
+
+// keepOrderUntilEventTime leaves pushed records in one subtask up to their EventTime, unless the program distributes
+// them. Otherwise a subtask that has not got the latest record would hold back the watermark.
+func (p *Plan) keepOrderUntilEventTime(pushed []bool) {
+	leadsThere := make([]bool, len(p.nodes))
+	for i, n := range slices.Backward(p.nodes) {
+		leadsThere[i] = leadsThere[i] || n.Verb == eventTimeVerb
+		for _, e := range n.Inputs {
+			leadsThere[e.Source.Index] = leadsThere[e.Source.Index] || leadsThere[i] && isOpen(e)
+		}
+	}
+	distributes := func(e graph.StreamEdge) bool { return !isOpen(e) || e.Source.Parallelism != 1 }
+	for i, n := range p.nodes {
+		if !pushed[i] || !leadsThere[i] {
+			continue
+		}
+		if n.Parallelism == 0 && !slices.ContainsFunc(n.Inputs, distributes) {
+			n.Parallelism = 1
+		} else if n.Verb == eventTimeVerb && p.parallelismOf(&n.StreamNode) > 1 {
+			p.Warn(fmt.Sprintf("%s: EventTime has several subtasks, so a window stays open until each has got a later "+
+				"record or is idle: call it directly after the input", n.Position))
+		}
 	}
 }
 

@@ -12,6 +12,7 @@ type Upstream struct {
 	Links      []*Link // of the sources with splits from which records arrive without event time
 	Bounded    bool    // all input comes from bounded sources without event time
 	Sequential bool    // all input comes from one source subtask, in its order
+	Pushed     bool    // all input comes from pushed inputs, which have only the watermarks that a test gives them
 	Untimed    bool    // records keep coming from an untimed edge while the input says that it is idle
 }
 
@@ -102,6 +103,13 @@ func (n *Assigner) Declare(w snapshot.Writer) error {
 	return nil
 }
 
+// BeforeBarrier implements operator.Forwarder.
+func (n *Assigner) BeforeBarrier() {
+	if n.split != nil {
+		n.Clock.beforeBarrier()
+	}
+}
+
 // Snapshot implements operator.Snapshotter.
 func (n *Assigner) Snapshot(w snapshot.Writer, _ *operator.Barrier) error {
 	if n.Clock.pace.Batch {
@@ -183,12 +191,15 @@ func (n *Assigner) idleSoon(now time.Time) bool {
 	return !c.idle && timeout > 0 && !c.silent.IsZero() && !now.Before(c.silent.Add(timeout))
 }
 
-// Watermark implements Control. Upstream watermarks end here, except that of the end of input.
+// Watermark implements Control. Upstream watermarks end here, except that of the end of input and those of tests.
 func (n *Assigner) Watermark(ts int64) {
 	switch {
 	case ts == maxWatermark:
 		n.Clock.now, n.Clock.restored = ts, false
 		n.Clock.send()
+	case n.upstream.Pushed && n.keepsTime():
+		n.Clock.now = max(n.Clock.now, ts)
+		n.Clock.flush()
 	case n.split == nil && !n.attached && n.upstream.Sequential && !n.Clock.pace.Batch:
 		n.beginSplit()
 	}

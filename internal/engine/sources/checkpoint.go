@@ -33,6 +33,9 @@ func (n *Source) Declare(w snapshot.Writer) error {
 	return nil
 }
 
+// AwaitPending notes whether the task has ended event time for the barrier. No watermark may follow then.
+func (n *Source) AwaitPending(b *operator.Barrier) { n.eventTimeEnded = b.Kind == operator.Drain }
+
 // BeforeBarrier implements operator.Forwarder: queued records belong to the checkpoint.
 func (n *Source) BeforeBarrier() {
 	n.reachJob()
@@ -43,6 +46,11 @@ func (n *Source) BeforeBarrier() {
 			for !p.PauseQueue() {
 				n.read(s, math.MaxInt)
 			}
+		}
+	}
+	if len(n.open) > 0 && !n.eventTimeEnded {
+		for _, e := range n.clocks {
+			e.beforeBarrier()
 		}
 	}
 }

@@ -249,6 +249,15 @@ func (e *Clock) tick(now time.Time, waiting bool) (next time.Time) {
 	return earlier(next, e.nameHolder(now))
 }
 
+// beforeBarrier sends what the pace has put off, if the checkpoint must have all results of its records.
+func (e *Clock) beforeBarrier() {
+	if e.pace.Prompt && e.sent != maxWatermark {
+		e.repeat()
+		e.asked, e.sentAt = time.Time{}, time.Time{}
+		e.tick(e.host.Op.Task.Now(), false)
+	}
+}
+
 // sleep sends Idle. The furthest watermark goes first, so that it does not matter which split became idle last.
 func (e *Clock) sleep() {
 	for _, c := range e.splits {

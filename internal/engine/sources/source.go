@@ -49,6 +49,8 @@ type Source struct {
 	warned  bool
 	checked reflect.Type // of the last reader whose methods were checked
 	taken   int64        // the last checkpoint that was taken or restored
+
+	eventTimeEnded bool // see AwaitPending
 }
 
 // config is a Spec in one subtask.

@@ -54,6 +54,7 @@ type Pace struct {
 	Off     bool          // no periodic watermarks
 	Exact   bool          // a watermark is not put off past a record that is late for it
 	Batch   bool          // timestamps only
+	Prompt  bool          // a watermark is not put off past a barrier
 }
 
 // The default pace. While a source has more to read its records wait for each other anyway, and a watermark costs each

@@ -373,9 +373,9 @@ func (q *Queue) End() {
 }
 
 // BeforeBarrier implements operator.Forwarder. In a refill it waits for all answers, because the gates would take the
-// rows of the history that come after the switch for new ones.
+// rows of the history that come after the switch for new ones. It also waits between an input and a view.
 func (q *Queue) BeforeBarrier() {
-	if q.base.Op.Filling != nil {
+	if q.base.Op.Filling != nil || q.base.Inputs[0].Route.Awaited {
 		q.await(0)
 	}
 	q.Advance()

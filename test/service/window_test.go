@@ -1,0 +1,82 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/api/stream/streamtest"
+	"github.com/flink-go/flink-go/api/stream/window"
+	"github.com/flink-go/flink-go/connectors/input"
+	"github.com/flink-go/flink-go/connectors/view"
+)
+
+type minute = window.Result[string, int]
+
+// byPrice takes the price of an order for its time in seconds.
+var byPrice = stream.Timestamps(func(o order) time.Time { return time.Unix(int64(o.Price), 0) })
+
+func minutesOf(orders *stream.Stream[order]) *stream.Stream[minute] {
+	return window.Sums(stream.KeyBy(orders, order.customer), window.Tumbling(time.Minute), order.price)
+}
+
+func showLast(minutes *stream.Stream[minute]) {
+	stream.To(minutes, view.Table("spent", func(m minute) string { return m.Key },
+		func(m minute) (int, bool) { return m.Value, true }))
+}
+
+type periodic struct{ latest int64 }
+
+func (p *periodic) OnRecord(_ *order, ts int64, _ *stream.WatermarkOutput) { p.latest = ts }
+func (p *periodic) OnPeriodic(out *stream.WatermarkOutput)                 { out.Emit(p.latest - 1) }
+
+func timedInputs() map[string]func(*stream.Env) *stream.Stream[order] {
+	type orders = *stream.Stream[order]
+	generated := byPrice.Generator(func() stream.WatermarkGenerator[order] { return new(periodic) })
+	return map[string]func(*stream.Env) orders{
+		"From":     func(env *stream.Env) orders { return stream.EventTime(input.From[order](env, "orders"), byPrice) },
+		"Distinct": func(env *stream.Env) orders { return stream.EventTime(ordersOf(env), byPrice) },
+		"Map and Generator": func(env *stream.Env) orders {
+			return stream.EventTime(stream.Map(ordersOf(env), func(o order) order { return o }), generated)
+		},
+	}
+}
+
+func TestTokenCoversTheWindowsThatItsWriteCloses(t *testing.T) {
+	for name, timed := range timedInputs() {
+		for _, parallelism := range []int{1, 3} {
+			t.Run(fmt.Sprint(name, parallelism), func(t *testing.T) {
+				orders, spent := openShop(t, start(t, "", func(env *stream.Env) {
+					minutes := minutesOf(timed(env.Parallelism(parallelism).AutoWatermarkInterval(time.Hour)))
+					pass := func(_ context.Context, m minute) (minute, error) { return m, nil }
+					showLast(stream.Async(minutes, stream.Call(pass)))
+				}).Client())
+				for round, customers := range []int{1, 1, 5000, 1, 1} {
+					at, batch := 120*(round+1), []order{}
+					for i := range customers {
+						batch = append(batch, order{fmt.Sprint(at, i), fmt.Sprint(i), at})
+					}
+					token := must(orders.Send(t.Context(), append(batch, order{fmt.Sprint(at), "later", at + 60})...))
+					for _, o := range batch {
+						wantSpent(t, spent, o.Customer, at, token)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestStreamtestClosesWindowsBehindAnInput(t *testing.T) {
+	for name, timed := range timedInputs() {
+		t.Run(name, func(t *testing.T) {
+			h := streamtest.New(t, func(env *stream.Env) { showLast(minutesOf(timed(env))) }, streamtest.Parallelism(3))
+			h.Send("input:orders", order{"1", "ann", 1})
+			h.Send("input:orders", order{"2", "ann", 70})
+			h.Want("view:spent", minute{Key: "ann", Window: window.Window{End: 60_000}, Value: 1})
+			h.Watermark("input:orders", time.Unix(120, 0))
+			h.Want("view:spent", minute{Key: "ann", Window: window.Window{Start: 60_000, End: 120_000}, Value: 70})
+		})
+	}
+}
