@@ -9,12 +9,12 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
-	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/internal/control/submission"
 	"github.com/flink-go/flink-go/internal/engine/accumulators"
 	"github.com/flink-go/flink-go/internal/engine/drops"
@@ -97,47 +97,53 @@ func runEmbedded(ctx context.Context, c *graph.Compiled, r *role, registry *stor
 		return nil, &InvocationError{err}
 	}
 	defer r.announce(ctx, e, c.Job.ID, log)()
-	return o.embeddedResult(ctx, e.Dispatcher(), c.Job.ID, r.resume, hideProgress, closeCluster)
+	return r.embeddedResult(ctx, e.Dispatcher(), c.Job, hideProgress, closeCluster)
 }
 
-// embeddedResult waits for the end of the job, and ends it when ctx ends or the user interrupts. run may be nil.
-func (o options) embeddedResult(
-	ctx context.Context, d rpc.DispatcherGateway, id core.JobID, run *resume.Run, hideProgress, closeCluster func(),
+// embeddedResult waits for the end of the job, and ends it when ctx ends or the user interrupts.
+func (r *role) embeddedResult(
+	ctx context.Context, d rpc.DispatcherGateway, job *graph.JobGraph, hideProgress, closeCluster func(),
 ) (*Result, error) {
-	interrupted, stop := o.interruptible(ctx)
+	o, id := r.options, job.ID
+	reading, stopReading := r.untilIntakeEnds(ctx)
+	defer stopReading()
+	interrupted, stop := o.interruptible(reading)
 	defer stop()
 	running, ended := context.WithCancel(context.WithoutCancel(ctx))
 	defer ended()
+	var unsaved atomic.Pointer[error]
+	unsaved.Store(new(error))
 	defer context.AfterFunc(interrupted, func() {
 		stop() // the next signal ends the process
-		if run != nil {
-			err := run.Stop(running, d)
+		if r.resume != nil {
+			err := r.stopToResume(running, d)
 			if err == nil || running.Err() != nil {
 				return
 			}
-			o.warn("no savepoint; the latest checkpoint is kept instead: " + err.Error())
+			unsaved.Store(&err)
 		}
 		_, _ = d.CancelJob(running, &pb.CancelJobRequest{JobId: id.Bytes()})
 	})()
 	request := &pb.RequestJobResultRequest{JobId: id.Bytes(), WaitMillis: embeddedWait.Milliseconds()}
 	for {
-		r, err := d.RequestJobResult(running, request)
+		end, err := d.RequestJobResult(running, request)
 		if err != nil {
 			return nil, &ExecutionError{JobID: id, Status: core.JobSuspended, Err: err}
 		}
-		if !r.GetDone() {
+		if !end.GetDone() {
 			continue
 		}
 		hideProgress()
-		result, err := o.resultOf(id, r)
+		result, err := o.resultOf(id, end)
 		switch {
-		case run != nil:
+		case r.resume != nil:
 			// An aborted checkpoint may still be written into the folders that endResume deletes.
 			ended()
 			closeCluster()
-			return endResume(context.WithoutCancel(ctx), run, interrupted.Err() != nil, result, err)
+			return r.endResume(context.WithoutCancel(ctx), job, *unsaved.Load(), result, err)
 		case err != nil && ctx.Err() == nil && interrupted.Err() != nil:
-			if f := r.GetFailure(); f != nil { // It may name transactions that are left.
+			f := end.GetFailure()
+			if f != nil { // It may name transactions that are left.
 				o.warn(f.GetMessage())
 			}
 			return nil, errInterrupted

@@ -63,6 +63,7 @@ func Execute(ctx context.Context, name string, build func(env *stream.Env), opti
 		if r.local != nil {
 			(*plan.Plan)(env).SetHost(r.local)
 		}
+		r.plan = (*plan.Plan)(env)
 		build(env)
 		return env.StreamGraph()
 	}

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/change"
+	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/internal/control/staging"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
@@ -60,13 +62,26 @@ func (r *role) restored(
 		if e, ok := errors.AsType[*core.Error](err); ok && e.Err != nil {
 			err = e.Err // there is no job yet
 		}
+		if r.name == "" && fitsWithConsent(meta, c.Job) {
+			err = fmt.Errorf("%w\nIn place of that flag, an embedded job takes the setting %s=true", err,
+				conf.ExecutionStateRecoveryIgnoreUnclaimed.Key)
+		}
 		return nil, core.E("start from", core.Invalid, meta.URL, err)
 	}
 	c.Job.Warnings = append(c.Job.Warnings, v.Warnings...)
+	if meta.GetKind() == string(checkpoint.Drain) && len(resume.InputsOf(c.Job)) > 0 {
+		c.Job.Warnings = append(c.Job.Warnings, meta.URL+" is of a stop with --drain, which has closed all windows: "+
+			"a further record of such a window starts it anew, and that result replaces the earlier one in a view")
+	}
 	if err := meta.CheckFiles(ctx); core.KindOf(err) == core.Invalid {
 		return nil, fmt.Errorf("start from %s: %w", meta.URL, err)
 	}
 	return c, nil
+}
+
+func fitsWithConsent(meta *checkpoint.Metadata, job *graph.JobGraph) bool {
+	v, err := change.Judge(meta.CheckpointMetadata, job, change.Terms{Consent: true})
+	return err == nil && v.Refusal == nil
 }
 
 // prepare returns the job that the Dispatcher will run from a snapshot, and makes sg the graph of that job.
@@ -128,7 +143,8 @@ func awaitRestore(ctx context.Context, client *rest.Client, job *graph.JobGraph)
 	})
 	if err != nil {
 		return &ExecutionError{JobID: job.ID, Status: core.JobSuspended, Err: fmt.Errorf(
-			"it was submitted, but the JobManager has not confirmed the restore from %s: %w", job.Restore.Path, err)}
+			"it was submitted, but the JobManager has not confirmed the restore from %s: %w",
+			cmp.Or(job.Restore.Path, "no state"), err)}
 	}
 	if status != core.JobFailing && status != core.JobFailed {
 		return nil

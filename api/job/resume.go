@@ -4,16 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/resume"
+	"github.com/flink-go/flink-go/rpc"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
 
 // ErrStopped is returned by Execute when a signal or the end of its context stopped a job that resumes at the next
-// start (execution.state-recovery.resume). Its exit code is ExitOK.
+// start (execution.state-recovery.resume). The closing of its last input.Channel does that too. Its exit code is
+// ExitOK.
 var ErrStopped = errors.New("the job was stopped and resumes at the next start")
 
 // withResume applies the option Resume to the keys that are not set.
@@ -45,9 +49,34 @@ func (r *role) openResume(ctx context.Context, registry *storage.Registry, sg *g
 	return nil
 }
 
+// checkInputs does what the JobMaster would, but before any snapshot is pruned, and with a remedy that needs no CLI.
+func (r *role) checkInputs(ctx context.Context, job *graph.JobGraph) (err error) {
+	inputs := r.resume.Inputs(job)
+	var from *checkpoint.Metadata
+	if job.Restore.Path != "" && len(resume.InputsOf(job)) > 0 {
+		if from, err = checkpoint.Read(ctx, inputs.Storage, job.Restore.Path); err != nil {
+			return err
+		}
+	}
+	_, err = inputs.Check(ctx, from, func(name, url string) string {
+		remedy := fmt.Sprintf("To continue, set %s=%s", conf.ExecutionStateRecoveryPath.Key, url)
+		if r.resume.From.URL != "" {
+			remedy += " and move away " + r.resume.Dir
+		}
+		if name != job.Name {
+			remedy += fmt.Sprintf(", or name the job %q again. An unrelated job needs its own directory", name)
+		}
+		return remedy
+	})
+	return err
+}
+
 // beginResume reports where the job starts. It is called once the restore is known to fit the program.
 func (r *role) beginResume(ctx context.Context, job *graph.JobGraph) (err error) {
 	run := r.resume
+	if err := r.checkInputs(ctx, job); err != nil {
+		return err
+	}
 	if job.Restore.Path == "" {
 		r.options.say(fmt.Sprintf("Starting without state: there is no checkpoint in %s.", run.Dir))
 		return nil
@@ -59,10 +88,54 @@ func (r *role) beginResume(ctx context.Context, job *graph.JobGraph) (err error)
 	return run.Prune(ctx, max(job.Config.Checkpointing.Retained, 1))
 }
 
-// endResume turns the outcome of a job that resumes into the outcome of Execute.
-func endResume(ctx context.Context, run *resume.Run, interrupted bool, result *Result, err error) (*Result, error) {
-	if ended, ok := errors.AsType[*ExecutionError](err); ok && ended.Status == core.JobCanceled && interrupted {
-		return nil, ErrStopped
+// intakePatience is how long a stop waits for the job to take what is in its channels.
+const intakePatience = 20 * time.Second
+
+// untilIntakeEnds returns a context that also ends when a job that resumes has nothing left to read in this process.
+func (r *role) untilIntakeEnds(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	if r.plan.ReadsOnlyIntake() {
+		go func() {
+			select {
+			case <-r.plan.Intake().Drained():
+				cancel()
+			case <-ctx.Done():
+			}
+		}()
+	}
+	return ctx, cancel
+}
+
+// stopToResume stops the job with a savepoint that has what the program has sent to its channels.
+func (r *role) stopToResume(ctx context.Context, d rpc.DispatcherGateway) error {
+	intake := r.plan.Intake()
+	intake.Close()
+	if intake.Sources() > 0 {
+		select {
+		case <-intake.Drained():
+		case <-ctx.Done():
+		case <-time.After(intakePatience):
+			r.options.warn(fmt.Sprintf("the job has not emptied its channels within %v: the rest is lost", intakePatience))
+		}
+	}
+	return r.resume.Stop(ctx, d)
+}
+
+// endResume turns the outcome of a job that resumes into the outcome of Execute. unsaved says why its stop has failed.
+func (r *role) endResume(
+	ctx context.Context, job *graph.JobGraph, unsaved error, result *Result, err error,
+) (*Result, error) {
+	run := r.resume
+	ended, ok := errors.AsType[*ExecutionError](err)
+	if ok && ended.Status == core.JobCanceled && unsaved != nil {
+		gone := run.CheckInSight()
+		isService := r.options.resume != nil || len(resume.InputsOf(job)) > 0 || r.plan.Intake().Sources() > 0
+		if gone == nil && !isService { // It reads again what came after its latest checkpoint.
+			r.options.warn("no savepoint; the latest checkpoint is kept instead: " + unsaved.Error())
+			return nil, ErrStopped
+		}
+		ended.Err = fmt.Errorf("its state was not saved, so the next start has at most the latest checkpoint in %s: %w",
+			run.Dir, errors.Join(unsaved, gone))
 	}
 	if err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ import (
 	"github.com/flink-go/flink-go/internal/control/rescale"
 	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
+	"github.com/flink-go/flink-go/internal/engine/plan"
 	"github.com/flink-go/flink-go/internal/transport/servicewire"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/worker"
@@ -55,6 +56,7 @@ type role struct {
 	build      func() (*graph.StreamGraph, error) // runs the program with settings
 	conf       *conf.Config                       // in force for an embedded cluster
 	configured graph.Restore                      // restore before resume replaced it
+	plan       *plan.Plan                         // of the latest build
 	resume     *resume.Run                        // nil unless an embedded job resumes from its checkpoint directory
 	local      *servicewire.Local                 // the views and inputs of an embedded job; nil in other roles
 

@@ -22,6 +22,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/client/healthwatch"
 	"github.com/flink-go/flink-go/internal/client/joblog"
+	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/runtime/cluster"
 )
@@ -106,7 +107,7 @@ func submit(ctx context.Context, g *graph.JobGraph, r *role) (*Result, error) {
 	}
 	_, _ = fmt.Fprintf(os.Stdout, "Job has been submitted with JobID %s\n", g.ID)
 	if r.detached {
-		if g.Restore.Path != "" {
+		if g.Restore.Path != "" || len(resume.InputsOf(g)) > 0 {
 			if err := awaitRestore(ctx, client, g); err != nil {
 				return nil, err
 			}

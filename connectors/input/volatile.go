@@ -9,7 +9,10 @@ import (
 )
 
 // Channel adds a source that emits what it receives, and ends when records is closed. The sender must not change what a
-// record refers to. After a failure or a stop, the records that no checkpoint has are lost.
+// record refers to. After a failure, the records that no checkpoint has are lost.
+//
+// With job.Resume, a stop first takes what is in the channel's buffer. Closing the channel then ends neither event time
+// nor the state, and the next process reads its own channel. A job that has only such sources stops when all have ended.
 //
 // It is meant for embedded jobs. On a cluster, only goroutines of the worker can send to it.
 func Channel[T any](env *stream.Env, records <-chan T) *stream.Stream[T] {
@@ -19,11 +22,8 @@ func Channel[T any](env *stream.Env, records <-chan T) *stream.Stream[T] {
 	} else if p.Host() == nil {
 		p.Warn("on a cluster, input.Channel reads the channel of the worker's process, not that of the client: " +
 			"send records from another process to input.From")
-	} else if p.Resumes {
-		p.Warn("closing the channel of input.Channel ends its input, and a job whose inputs have all ended deletes " +
-			"its state: to stop the job and resume it later, end its context and leave the channel open")
 	}
-	return addVolatile(env, "Channel", "a channel gives each value once", func(ctx *stream.SourceContext[T]) error {
+	read := func(ctx *stream.SourceContext[T], closing <-chan struct{}) error {
 		for ctx.Context().Err() == nil { // A select alone may go on taking values, which nobody would emit.
 			select {
 			case record, open := <-records:
@@ -31,20 +31,37 @@ func Channel[T any](env *stream.Env, records <-chan T) *stream.Stream[T] {
 					return nil
 				}
 				ctx.Collect(record)
+			case <-closing:
+				collectBuffered(ctx, records)
+				return nil
 			case <-ctx.Context().Done():
 			}
 		}
 		return nil
-	})
+	}
+	return addVolatile(env, "Channel", "a channel gives each value once", read)
+}
+
+func collectBuffered[T any](ctx *stream.SourceContext[T], records <-chan T) {
+	for range len(records) {
+		select {
+		case record, open := <-records:
+			if open {
+				ctx.Collect(record)
+			}
+		default: // Another receiver has taken it.
+		}
+	}
 }
 
 // Seq adds a source that emits a sequence, and ends with it. It has no position: each attempt ranges over the sequence
-// again, on a goroutine of its own. The end of an attempt does not wait for a sequence that blocks.
+// again, on a goroutine of its own. The end of an attempt does not wait for a sequence that blocks. With
+// job.Resume, its end is like the closing of a Channel.
 func Seq[T any](env *stream.Env, records iter.Seq[T]) *stream.Stream[T] {
 	if records == nil {
 		(*plan.Plan)(env).Fault("Seq: the sequence is nil")
 	}
-	return addVolatile(env, "Seq", "a sequence has no position", func(ctx *stream.SourceContext[T]) error {
+	read := func(ctx *stream.SourceContext[T], closing <-chan struct{}) error {
 		ended := make(chan error, 1) // Nobody may be left to receive.
 		go func() {                  // It ends at the next element after the attempt.
 			ended <- operators.Catch(func() error {
@@ -58,13 +75,33 @@ func Seq[T any](env *stream.Env, records iter.Seq[T]) *stream.Stream[T] {
 		select {
 		case err := <-ended:
 			return err
+		case <-closing:
+			return nil
 		case <-ctx.Context().Done():
 			return nil
 		}
-	})
+	}
+	return addVolatile(env, "Seq", "a sequence has no position", read)
 }
 
-func addVolatile[T any](env *stream.Env, name, why string, run runFunc[T]) *stream.Stream[T] {
+// addVolatile adds a source that calls read in each attempt. closing is closed when a job that resumes is to stop.
+func addVolatile[T any](
+	env *stream.Env, name, why string, read func(ctx *stream.SourceContext[T], closing <-chan struct{}) error,
+) *stream.Stream[T] {
+	p := (*plan.Plan)(env)
+	run := runFunc[T](func(ctx *stream.SourceContext[T]) error { return read(ctx, nil) })
+	if p.Resumes {
+		setReading, closing := p.Intake().Add(), p.Intake().Closing()
+		run = func(ctx *stream.SourceContext[T]) error {
+			setReading(true)
+			if err := read(ctx, closing); err != nil || ctx.Context().Err() != nil {
+				return err
+			}
+			setReading(false)
+			<-ctx.Context().Done() // A source that has finished would not be read by the next process.
+			return nil
+		}
+	}
 	source := stream.RichSource[T](name, run)
 	source.Parallelism, source.Unrepeatable, source.NoEventTime = 1, why, true
 	return stream.From(env, source)

@@ -25,7 +25,7 @@
 //	contract        says whether a topic has the fields that its subscribers read
 //	epoch           keeps a graph of materialized tables consistent
 //	splits          assigns the splits of a source to its subtasks
-//	resume          lets an embedded job continue from its last checkpoint
+//	resume          makes an embedded job, or one with pushed inputs, continue from its last checkpoint
 //	history         archives ended jobs in storage, and reads them back
 //	storedregistry  keeps the registry of a single JobManager in storage
 //	backup          writes and reads backups of the registry

@@ -45,6 +45,7 @@ type checkpoints struct {
 	self             owner       // identity for the owner file; zero until start tries to claim the folder
 	owned            atomic.Bool // the owner file in the folder names this job
 	journal          journal
+	inputPointers    inputPointers
 	orphans          []int64  // IDs of uncommitted checkpoints of an earlier JobMaster
 	orphanSavepoints []string // URLs of uncommitted savepoints of an earlier JobMaster
 	recoveredID      int64    // latest checkpoint found in a takeover; 0 if none

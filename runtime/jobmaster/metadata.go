@@ -9,6 +9,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/jobfolder"
+	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
@@ -86,7 +87,10 @@ func (c *checkpoints) writeMetadata(ctx context.Context, e checkpoint.WriteMetad
 	if err := checkpoint.Write(ctx, refs.Folder(), e.Metadata); err != nil {
 		return err
 	}
-	return checkFolder() // The mount may have gone meanwhile.
+	if err := checkFolder(); err != nil { // The mount may have gone meanwhile.
+		return err
+	}
+	return c.recordInputs(ctx, resume.Snapshot{URL: e.Folder, ID: e.Metadata.GetCheckpoint()})
 }
 
 // unprovenWriters returns the TaskManagers that have files in a checkpoint, and none of whose files were seen before.

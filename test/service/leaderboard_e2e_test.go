@@ -211,11 +211,15 @@ rest.auth.token-file: $SITE/certs/rest.token`)
 
 	s.run("savepoint", "leaderboard", s.dir+"/older")
 	wantSpent(t, spent, "ann", 8, must(orders.Send(ctx, order{"2", "ann", 1})))
-	s.run("cancel", "leaderboard")
+	wantText(t, s.run("cancel", "leaderboard"), "flink-go run -s")
 	if len(must(filepath.Glob(s.dir+"/checkpoints/*/chk-*/_metadata"))) == 0 {
 		t.Error("the cancellation has deleted acknowledged records")
 	}
-	s.run("run", "-d", "-s", must(filepath.Glob(s.dir + "/older/*"))[0], s.example)
+	older := must(filepath.Glob(s.dir + "/older/*"))[0]
+	wantText(t, fmt.Sprint(s.try("run", "-d", s.example)), "Continue with: flink-go run -s")
+	wantText(t, fmt.Sprint(s.try("run", "-d", "-n", "-s", older, s.example)), "Continue with: flink-go run -s")
+	wantError(t, os.RemoveAll(s.dir+"/checkpoints/_input-orders"), nil)
+	s.run("run", "-d", "-s", older, s.example)
 	wantError(t, errorOf(spent.Get(ctx, "ann")), service.ErrLost)
 	wantSpent(t, must(service.OpenView[string, int](ctx, as(reader), "spent")), "ann", 7, kept, must(orders.Send(ctx)))
 	wantText(t, s.run("logs", "leaderboard"), "acknowledged in between are lost")

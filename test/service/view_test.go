@@ -64,7 +64,6 @@ func TestReadsSeeOnlyCommittedCopies(t *testing.T) {
 	must(lists.Get(ctx, 1, must(commit(ctx)))).Value[1] = 9
 	wantText(t, must(lists.Get(ctx, 1)).Value, "[1 2]")
 	wantText(t, &g.log, "a channel gives each value once")
-	wantText(t, &g.log, "leave the channel open")
 }
 
 func TestTokenWaitsForAsyncCallsAndRecordsInFlight(t *testing.T) {

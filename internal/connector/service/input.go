@@ -77,7 +77,7 @@ type position struct {
 
 const positionFormat = 1
 
-// checkPosition warns of a snapshot after which its job may have acknowledged more records.
+// checkPosition refuses state that is not that of an input.
 func checkPosition(ctx *stream.RuntimeContext, name servicewire.Name) error {
 	if ctx.RestoredPosition() == nil {
 		return nil
@@ -85,10 +85,6 @@ func checkPosition(ctx *stream.RuntimeContext, name servicewire.Name) error {
 	var p position
 	if json.Unmarshal(ctx.RestoredPosition(), &p) != nil || p.Format != positionFormat {
 		return stream.Permanent(fmt.Errorf("the state of %s is of another source, or of a later release", name))
-	}
-	if p.Job != ctx.JobID() && !ctx.RestoredAfterStop() {
-		ctx.Log().Warn("the input starts from a snapshot with which its job did not stop: if that job has a later "+
-			"checkpoint, the records that it acknowledged in between are lost", "input", name.Text, "of", p.Job)
 	}
 	return nil
 }

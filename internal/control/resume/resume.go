@@ -1,4 +1,5 @@
-// Package resume lets an embedded job continue where its previous process ended.
+// Package resume lets an embedded job continue where its previous process ended. With [Inputs], it makes any job
+// do so whose snapshots are the only copy of its input.
 //
 // The job's ID derives from its name, so every run uses the same directory below the checkpoint directory. A run
 // restores from the newest valid snapshot there, and stops with a savepoint into it. One goroutine owns a Run, except that
@@ -108,6 +109,11 @@ func (r *Run) storeNumber() error {
 		return err
 	}
 	return r.lock.Sync()
+}
+
+// Inputs returns the pushed inputs of the job that runs.
+func (r *Run) Inputs(job *graph.JobGraph) Inputs {
+	return Inputs{Storage: r.storage, Root: checkpoint.Below(r.Dir, ".."), Job: job}
 }
 
 // Close releases the directory.
@@ -220,8 +226,8 @@ func (r *Run) Stop(ctx context.Context, d rpc.DispatcherGateway) error {
 	}
 }
 
-// checkInSight fails if the directory has gone away since Open, as with its mount. It would look empty then.
-func (r *Run) checkInSight() error {
+// CheckInSight fails if the directory has gone away since Open, as with its mount. It would look empty then.
+func (r *Run) CheckInSight() error {
 	if r.lock == nil {
 		return nil
 	}
@@ -234,9 +240,9 @@ func (r *Run) checkInSight() error {
 // End cleans up after a job in state FINISHED. If it finished by stopping, only that savepoint remains. If it reached
 // the end of its input, nothing remains, so the next run starts without state.
 func (r *Run) End(ctx context.Context) (stopped bool, err error) {
-	before := r.checkInSight()
+	before := r.CheckInSight()
 	latest, err := Latest(ctx, r.storage, r.Dir)
-	if err := cmp.Or(before, err, r.checkInSight()); err != nil {
+	if err := cmp.Or(before, err, r.CheckInSight()); err != nil {
 		return false, err
 	}
 	keep := 0

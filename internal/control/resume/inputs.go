@@ -1,0 +1,167 @@
+package resume
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
+)
+
+// Snapshots are the only copy of what a pushed input has acknowledged. So each input has a folder in the checkpoint
+// directory, whose file with the highest number points to them.
+const (
+	inputFolderPrefix = "_input-"
+	pointerFormat     = 1
+)
+
+// pointer names the job that has served an input last. It is a stored format.
+type pointer struct {
+	Format  int        `json:"format"`
+	Job     core.JobID `json:"job"`
+	JobName string     `json:"job-name"`
+	// The job has got at least as far as this snapshot. Any later one is in the job's folder.
+	Checkpoint int64  `json:"checkpoint"`
+	URL        string `json:"url"`
+}
+
+// InputsOf returns the names of the pushed inputs of a job.
+func InputsOf(job *graph.JobGraph) (names []string) {
+	for i := range job.Vertices {
+		for _, op := range job.Vertices[i].Operators {
+			if op.Input != "" {
+				names = append(names, op.Input)
+			}
+		}
+	}
+	return names
+}
+
+// Inputs keeps a job from leaving behind the records that its pushed inputs have acknowledged.
+type Inputs struct {
+	Storage *storage.Registry
+	Root    string // the checkpoint directory of all jobs
+	Job     *graph.JobGraph
+}
+
+// Record points to a complete snapshot, before that acknowledges anything. It must be called for the first one of a
+// job, and for each one outside the job's folder. Calls must not overlap.
+func (in Inputs) Record(ctx context.Context, s Snapshot) error {
+	content, err := json.Marshal(pointer{pointerFormat, in.Job.ID, in.Job.Name, s.ID, s.URL})
+	if err != nil {
+		return err
+	}
+	for _, name := range InputsOf(in.Job) {
+		folder, numbers, err := in.open(ctx, name)
+		if err == nil {
+			err = folder.Put(ctx, strconv.Itoa(slices.Max(append(numbers, 0))+1), content)
+		}
+		if err != nil {
+			return fmt.Errorf("record the snapshot of input %q: %w", name, err)
+		}
+		for _, n := range numbers {
+			_ = folder.Delete(ctx, strconv.Itoa(n)) // An outdated file does no harm.
+		}
+	}
+	return nil
+}
+
+// Check refuses, with an error of kind Invalid, a start from anything but the last snapshot of each input. from is nil
+// for a start without state. remedy says how to continue from a snapshot of the named job. unknown has the inputs that
+// no job has served with this checkpoint directory.
+func (in Inputs) Check(
+	ctx context.Context, from *checkpoint.Metadata, remedy func(jobName, url string) string,
+) (unknown []string, _ error) {
+	for _, name := range InputsOf(in.Job) {
+		last, folder, err := in.last(ctx, name)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("find the last snapshot of input %q: %w", name, err)
+		case last == nil:
+			unknown = append(unknown, name)
+			continue
+		case from != nil && slices.Equal(from.GetJobId(), last.Job.Bytes()) && from.GetCheckpoint() >= last.Checkpoint:
+			continue
+		}
+		start := "without state"
+		if from != nil {
+			start = "from " + from.URL
+		}
+		return nil, core.E("", core.Invalid, "", fmt.Errorf("a start %s would lose what input %q has acknowledged in "+
+			"job %q (%s). %s. To give those records up, delete the folder %s",
+			start, name, last.JobName, last.Job, in.advise(ctx, last, remedy), folder))
+	}
+	return unknown, nil
+}
+
+func (in Inputs) advise(ctx context.Context, last *pointer, remedy func(jobName, url string) string) string {
+	has := func(url, name string) bool {
+		folder, err := in.Storage.Open(ctx, url)
+		found := false
+		if err == nil {
+			found, _ = hasFile(ctx, folder, name) // The start is refused anyway.
+		}
+		return found
+	}
+	dir, advice := checkpoint.Below(in.Root, last.Job.String()), remedy(last.JobName, last.URL)
+	if !has(last.URL, checkpoint.MetadataName) {
+		advice = fmt.Sprintf("Neither %s nor a later checkpoint is there with its %s, so bring the last one back",
+			last.URL, checkpoint.MetadataName)
+	}
+	if last.Job != in.Job.ID && has(dir, ownerName) {
+		advice += ". If that job still runs, it has that name: choose another, or upgrade that job"
+	}
+	return advice
+}
+
+// last returns the last snapshot of an input or nil, and the URL of the input's folder.
+func (in Inputs) last(ctx context.Context, name string) (*pointer, string, error) {
+	folder, numbers, err := in.open(ctx, name)
+	if err != nil || len(numbers) == 0 {
+		return nil, "", err
+	}
+	file, err := folder.Open(ctx, strconv.Itoa(slices.Max(numbers)))
+	if err != nil {
+		return nil, "", err
+	}
+	defer func() { _ = file.Close() }() // It is only read.
+	var p pointer
+	if err := json.NewDecoder(io.NewSectionReader(file, 0, file.Size())).Decode(&p); err != nil {
+		return nil, "", fmt.Errorf("read %s, or delete it to start unchecked: %w", folder.URL(), err)
+	} else if p.Format != pointerFormat {
+		return nil, "", fmt.Errorf("%s is of a later release: use that, or delete it to start unchecked", folder.URL())
+	}
+	latest, err := Latest(ctx, in.Storage, checkpoint.Below(in.Root, p.Job.String()))
+	if latest.ID >= p.Checkpoint {
+		p.Checkpoint, p.URL = latest.ID, latest.URL
+	}
+	return &p, folder.URL(), err
+}
+
+// open returns the folder of an input, and the numbers of its files.
+func (in Inputs) open(ctx context.Context, name string) (_ *storage.Folder, numbers []int, _ error) {
+	folder, err := in.Storage.Open(ctx, in.Root)
+	if err == nil {
+		folder, err = folder.Sub(inputFolderPrefix + name)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	entries, err := folder.List(ctx)
+	if err != nil && core.KindOf(err) != core.NotFound {
+		return nil, nil, err
+	}
+	for _, e := range entries {
+		n, err := strconv.Atoi(e.Name)
+		if err == nil {
+			numbers = append(numbers, n)
+		}
+	}
+	return folder, numbers, nil
+}

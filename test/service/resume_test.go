@@ -1,0 +1,119 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/flink-go/flink-go/api/job"
+	"github.com/flink-go/flink-go/api/service"
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/connectors/input"
+)
+
+// sell runs the shop for one order, after which ann has spent total. It returns the savepoint.
+func sell(t *testing.T, dir string, total int) string {
+	t.Helper()
+	g := start(t, dir, shop)
+	orders, spent := openShop(t, g.Client())
+	wantSpent(t, spent, "ann", total, must(orders.Send(t.Context(), order{fmt.Sprint(total), "ann", 1})))
+	wantError(t, g.stop(), job.ErrStopped)
+	if strings.Contains(g.log.String(), "level=WARN") {
+		t.Errorf("an ordinary start has warnings:\n%s", &g.log)
+	}
+	return must(filepath.Glob(dir + "/*/savepoint-*"))[0]
+}
+
+func TestStartThatLeavesAcknowledgedRecordsBehindIsRefused(t *testing.T) {
+	dir, backup := t.TempDir(), t.TempDir()
+	older := sell(t, dir, 1)
+	wantError(t, os.CopyFS(backup, os.DirFS(older)), nil)
+	wantError(t, os.Remove(sell(t, dir, 2)+"/_metadata"), nil)
+	wantText(t, launch(t, dir, shop).stop(), `without state would lose what input "orders" has acknowledged`)
+	wantError(t, os.CopyFS(older, os.DirFS(backup)), nil)
+	wantText(t, launch(t, dir, shop).stop(), "delete the folder file://"+dir+"/_input-orders")
+	wantError(t, os.RemoveAll(dir+"/_input-orders"), nil)
+	sell(t, dir, 2)
+}
+
+func TestRenamedJobMustContinueItsInput(t *testing.T) {
+	dir := t.TempDir()
+	last := sell(t, dir, 1)
+	renamed := func() error {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		return errorOf(job.Execute(ctx, "store", func(env *stream.Env) { shop(env.Checkpointing(stream.Every(time.Hour))) },
+			job.Guest(), job.Resume(dir), job.OnReady(func(*job.Running) { cancel() })))
+	}
+	wantText(t, renamed(), "execution.state-recovery.path=file://"+last)
+	t.Setenv(job.EnvSettings, fmt.Sprintf(`{"execution.state-recovery.path": %q}`, last))
+	wantError(t, renamed(), job.ErrStopped)
+	wantError(t, renamed(), job.ErrStopped)
+	wantText(t, launch(t, dir, shop).stop(), `name the job "store" again`)
+}
+
+func TestPointerOfVersion1IsRead(t *testing.T) {
+	dir := t.TempDir()
+	wantError(t, os.CopyFS(dir+"/_input-orders", os.DirFS("testdata/pointer-v1")), nil)
+	wantText(t, launch(t, dir, shop).stop(), "Neither file:///savepoints/last nor")
+}
+
+func TestStopThatSavesNothingIsAFailure(t *testing.T) {
+	dir := t.TempDir()
+	g := start(t, dir, shop)
+	wantError(t, os.RemoveAll(dir), nil)
+	wantText(t, g.stop(), "its state was not saved")
+	if job.ExitCode(g.wait()) != job.ExitFailure {
+		t.Error("it counts as a success")
+	}
+}
+
+func TestEachShutdownKeepsWhatAChannelWasGiven(t *testing.T) {
+	const perRun = 2000
+	var channel chan order
+	dir := t.TempDir()
+	build := func(env *stream.Env) { sumUp(input.Channel(env, channel).UID("channel")) }
+	for run, shutDown := range []func(*guest){
+		func(*guest) { close(channel) },
+		func(g *guest) { close(channel); g.cancel() },
+		func(g *guest) { g.cancel() },
+		func(g *guest) { g.cancel() },
+	} {
+		channel = make(chan order, perRun)
+		g := start(t, dir, build)
+		if run > 0 {
+			wantSpent(t, must(service.OpenView[string, int](t.Context(), g.Client(), "spent")), "ann", run*perRun)
+		}
+		for range perRun {
+			channel <- order{"", "ann", 1}
+		}
+		shutDown(g)
+		wantError(t, g.wait(), job.ErrStopped)
+	}
+	close(channel)
+	wantError(t, launch(t, dir, build).wait(), job.ErrStopped)
+}
+
+func TestEndedChannelAndSeqAreReadByTheNextProcess(t *testing.T) {
+	dir := t.TempDir()
+	for run := range 3 {
+		channel := make(chan order, 1)
+		channel <- order{"", "ann", 1}
+		close(channel)
+		g := start(t, dir, func(env *stream.Env) {
+			seq := input.Seq(env, slices.Values([]order{{"", "ann", 10}}))
+			sumUp(stream.Union(ordersOf(env), input.Channel(env, channel), seq))
+		})
+		orders, spent := openShop(t, g.Client())
+		eventually(t, "both records", func() bool {
+			row, _ := spent.Get(t.Context(), "ann", must(orders.Send(t.Context())))
+			return row.Value == 11*(run+1)
+		})
+		wantError(t, g.stop(), job.ErrStopped)
+	}
+}
