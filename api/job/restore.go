@@ -69,14 +69,26 @@ func (r *role) restored(
 		return nil, core.E("start from", core.Invalid, meta.URL, err)
 	}
 	c.Job.Warnings = append(c.Job.Warnings, v.Warnings...)
-	if meta.GetKind() == string(checkpoint.Drain) && len(resume.InputsOf(c.Job)) > 0 {
-		c.Job.Warnings = append(c.Job.Warnings, meta.URL+" is of a stop with --drain, which has closed all windows: "+
-			"a further record of such a window starts it anew, and that result replaces the earlier one in a view")
-	}
+	warnOfInputs(ctx, registry, meta, c.Job)
 	if err := meta.CheckFiles(ctx); core.KindOf(err) == core.Invalid {
 		return nil, fmt.Errorf("start from %s: %w", meta.URL, err)
 	}
 	return c, nil
+}
+
+// warnOfInputs adds what a snapshot may mean for pushed records. The JobManager refuses a start that loses some, but
+// only if it has the checkpoint directory of the earlier job.
+func warnOfInputs(ctx context.Context, registry *storage.Registry, meta *checkpoint.Metadata, job *graph.JobGraph) {
+	kind := checkpoint.Kind(meta.GetKind())
+	switch {
+	case len(resume.InputsOf(job)) == 0:
+	case kind == checkpoint.Drain:
+		job.Warnings = append(job.Warnings, meta.URL+" is of a stop with --drain, which has closed all windows: "+
+			"a further record of such a window starts it anew, and that result replaces the earlier one in a view")
+	case kind == checkpoint.Savepoint, meta.Newer(ctx, registry) != "":
+		job.Warnings = append(job.Warnings, "the job of "+meta.URL+" did not stop with it: if that job has a later "+
+			"checkpoint, the records that it acknowledged in between are lost")
+	}
 }
 
 func fitsWithConsent(meta *checkpoint.Metadata, job *graph.JobGraph) bool {

@@ -58,7 +58,7 @@ func (r *role) checkInputs(ctx context.Context, job *graph.JobGraph) (err error)
 			return err
 		}
 	}
-	_, err = inputs.Check(ctx, from, func(name, url string) string {
+	return inputs.Check(ctx, from, func(name, url string) string {
 		remedy := fmt.Sprintf("To continue, set %s=%s", conf.ExecutionStateRecoveryPath.Key, url)
 		if r.resume.From.URL != "" {
 			remedy += " and move away " + r.resume.Dir
@@ -68,7 +68,6 @@ func (r *role) checkInputs(ctx context.Context, job *graph.JobGraph) (err error)
 		}
 		return remedy
 	})
-	return err
 }
 
 // beginResume reports where the job starts. It is called once the restore is known to fit the program.

@@ -12,7 +12,7 @@ import (
 // record refers to. After a failure, the records that no checkpoint has are lost.
 //
 // With job.Resume, a stop first takes what is in the channel's buffer. Closing the channel then ends neither event time
-// nor the state, and the next process reads its own channel. A job that has only such sources stops when all have ended.
+// nor the state, and the next process reads its own channel. A job with only such sources stops when all have ended.
 //
 // It is meant for embedded jobs. On a cluster, only goroutines of the worker can send to it.
 func Channel[T any](env *stream.Env, records <-chan T) *stream.Stream[T] {

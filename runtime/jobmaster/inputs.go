@@ -7,7 +7,6 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/resume"
-	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
 
 // inputPointers is what this JobMaster has recorded for the job's pushed inputs. Writes of metadata share it.
@@ -30,14 +29,9 @@ func (c *checkpoints) checkInputs(ctx context.Context, found *startState) error 
 		return nil
 	}
 	return retryStorage(ctx, c.startRetryPolicy(), func() error {
-		unknown, err := inputs.Check(ctx, found.meta, func(_, url string) string {
+		return inputs.Check(ctx, found.meta, func(_, url string) string {
 			return fmt.Sprintf("Continue with: flink-go run -s %s <program> [arguments]", url)
 		})
-		if len(unknown) > 0 && found.meta != nil && !checkpoint.Kind(found.meta.GetKind()).Stops() {
-			c.m.log.Warn("the job starts from a snapshot with which its predecessor did not stop: if that has a later "+
-				"checkpoint, the records that it acknowledged in between are lost", "inputs", unknown)
-		}
-		return err
 	})
 }
 

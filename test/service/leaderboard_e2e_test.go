@@ -222,7 +222,7 @@ rest.auth.token-file: $SITE/certs/rest.token`)
 	s.run("run", "-d", "-s", older, s.example)
 	wantError(t, errorOf(spent.Get(ctx, "ann")), service.ErrLost)
 	wantSpent(t, must(service.OpenView[string, int](ctx, as(reader), "spent")), "ann", 7, kept, must(orders.Send(ctx)))
-	wantText(t, s.run("logs", "leaderboard"), "acknowledged in between are lost")
+	wantText(t, s.run("explain", "leaderboard"), "acknowledged in between are lost")
 }
 
 func TestDrainPostsWhatIsLeft(t *testing.T) {

@@ -3,6 +3,8 @@ package service
 import (
 	"context"
 	"fmt"
+	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -115,5 +117,23 @@ func TestEndedChannelAndSeqAreReadByTheNextProcess(t *testing.T) {
 			return row.Value == 11*(run+1)
 		})
 		wantError(t, g.stop(), job.ErrStopped)
+	}
+}
+
+func TestStopDuringTheStartIsNoFailure(t *testing.T) {
+	dir := t.TempDir()
+	for _, notice := range []string{"job submitted", "JobMaster registered", "deploying"} {
+		ctx, cancel := context.WithCancel(t.Context())
+		watch := func(_ []string, a slog.Attr) slog.Attr {
+			if a.Value.String() == notice {
+				cancel()
+			}
+			return a
+		}
+		log := slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: watch}))
+		_, err := job.Execute(ctx, "shop", func(env *stream.Env) { shop(env.Checkpointing(stream.Every(time.Hour))) },
+			job.Guest(), job.Resume(dir), job.Logger(log))
+		cancel()
+		wantError(t, err, job.ErrStopped)
 	}
 }

@@ -73,18 +73,14 @@ func (in Inputs) Record(ctx context.Context, s Snapshot) error {
 }
 
 // Check refuses, with an error of kind Invalid, a start from anything but the last snapshot of each input. from is nil
-// for a start without state. remedy says how to continue from a snapshot of the named job. unknown has the inputs that
-// no job has served with this checkpoint directory.
-func (in Inputs) Check(
-	ctx context.Context, from *checkpoint.Metadata, remedy func(jobName, url string) string,
-) (unknown []string, _ error) {
+// for a start without state. remedy says how to continue from a snapshot of the named job.
+func (in Inputs) Check(ctx context.Context, from *checkpoint.Metadata, remedy func(jobName, url string) string) error {
 	for _, name := range InputsOf(in.Job) {
 		last, folder, err := in.last(ctx, name)
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("find the last snapshot of input %q: %w", name, err)
+			return fmt.Errorf("find the last snapshot of input %q: %w", name, err)
 		case last == nil:
-			unknown = append(unknown, name)
 			continue
 		case from != nil && slices.Equal(from.GetJobId(), last.Job.Bytes()) && from.GetCheckpoint() >= last.Checkpoint:
 			continue
@@ -93,11 +89,11 @@ func (in Inputs) Check(
 		if from != nil {
 			start = "from " + from.URL
 		}
-		return nil, core.E("", core.Invalid, "", fmt.Errorf("a start %s would lose what input %q has acknowledged in "+
+		return core.E("", core.Invalid, "", fmt.Errorf("a start %s would lose what input %q has acknowledged in "+
 			"job %q (%s). %s. To give those records up, delete the folder %s",
 			start, name, last.JobName, last.Job, in.advise(ctx, last, remedy), folder))
 	}
-	return unknown, nil
+	return nil
 }
 
 func (in Inputs) advise(ctx context.Context, last *pointer, remedy func(jobName, url string) string) string {
