@@ -77,7 +77,7 @@ func appendString(dst []byte, s string) []byte {
 	}
 	dst = append(dst, '"')
 	for {
-		end := jsonscan.PlainEnd(s, 0)
+		end := jsonscan.VerbatimEnd(s)
 		dst = append(dst, s[:end]...)
 		if end == len(s) {
 			return append(dst, '"')
@@ -88,10 +88,8 @@ func appendString(dst []byte, s string) []byte {
 			dst = append(dst, '\\', byte(r))
 		case r >= '\b' && r <= '\r' && r != '\v':
 			dst = append(dst, '\\', "btn fr"[r-'\b'])
-		case r < ' ' || r == '\u2028' || r == '\u2029' || r == utf8.RuneError && size == 1:
-			dst = append(dst, '\\', 'u', hex[r>>12], hex[r>>8&15], hex[r>>4&15], hex[r&15])
 		default:
-			dst = append(dst, s[end:end+size]...)
+			dst = append(dst, '\\', 'u', hex[r>>12], hex[r>>8&15], hex[r>>4&15], hex[r&15])
 		}
 		s = s[end+size:]
 	}

@@ -208,3 +208,41 @@ unusual:
 	JCS       done
 	INCQ      DX
 	JMP       unusual
+
+// func scanVectors(s string, i int) int
+//
+// The text has at least 32 bytes. Its last vector, at R8, may begin before the offset BX.
+TEXT ·scanVectors(SB), NOSPLIT, $0-32
+	MOVQ s_base+0(FP), SI
+	MOVQ s_len+8(FP), R8
+	MOVQ i+16(FP), BX
+	SUBQ $32, R8
+	REPEAT(0x22222222, X8, Y8)
+	REPEAT(0x5c5c5c5c, X9, Y9)
+	REPEAT(0x20202020, X10, Y10)
+
+vector:
+	MOVQ   BX, DX
+	CMPQ   DX, R8
+	JGE    last
+	SPECIAL(0, AX)
+	ADDQ   $32, BX
+	TZCNTL AX, AX
+	JCS    vector
+	ADDQ   DX, AX
+	JMP    found
+
+last:
+	MOVQ   R8, DX
+	SPECIAL(0, AX)
+	BTSQ   $32, AX                    // the end of the text
+	MOVQ   BX, CX
+	SUBQ   R8, CX
+	SHRQ   CX, AX
+	TZCNTQ AX, AX
+	ADDQ   BX, AX
+
+found:
+	MOVQ AX, ret+24(FP)
+	VZEROUPPER
+	RET

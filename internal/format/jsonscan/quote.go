@@ -2,6 +2,7 @@ package jsonscan
 
 import (
 	"encoding/binary"
+	"unicode/utf8"
 
 	"github.com/flink-go/flink-go/internal/format/swar"
 )
@@ -35,4 +36,21 @@ func AppendShort(dst []byte, s string) (_ []byte, ok bool) {
 	}
 	room[0], room[len(s)+1] = '"', '"'
 	return dst[:len(dst)+len(s)+quotes], true
+}
+
+// VerbatimEnd returns the offset of the first character that an encoder may have to escape: a quote, a backslash, a
+// control character, a byte that is not UTF-8, U+2028 or U+2029.
+func VerbatimEnd(s string) int {
+	i := longPlainEnd(s, 0)
+	for i < len(s) && s[i] >= utf8.RuneSelf {
+		r, size := utf8.DecodeRuneInString(s[i:])
+		if size == 1 || r == '\u2028' || r == '\u2029' {
+			break
+		}
+		i += size
+		if i < len(s) && s[i] < utf8.RuneSelf {
+			i = longPlainEnd(s, i)
+		}
+	}
+	return i
 }

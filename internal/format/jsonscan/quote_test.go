@@ -35,3 +35,17 @@ func TestAppendShortStaysInItsBuffer(t *testing.T) {
 		}
 	}
 }
+
+func TestLongTextIsScannedAsWithoutVectors(t *testing.T) {
+	for length := range 100 {
+		for at := range length {
+			text := strings.Repeat("a", at) + "\"\\\x00\x1f\x7f\x80 "[(at+length)%7:][:1] +
+				strings.Repeat("b", length-at-1)
+			for i := range length + 1 {
+				if longPlainEnd(text, i) != PlainEnd(text, i) {
+					t.Fatalf("%q from %d: got %d, want %d", text, i, longPlainEnd(text, i), PlainEnd(text, i))
+				}
+			}
+		}
+	}
+}

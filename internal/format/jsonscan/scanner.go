@@ -118,7 +118,7 @@ func (s *Scanner) String(i int) (text string, end int, rewritten bool) {
 
 func (s *Scanner) unusualString(start, i int) (text string, end int, rewritten bool) {
 	s.scratch = s.scratch[:0]
-	for copied := start; ; i = PlainEnd(s.Text, i) {
+	for copied := start; ; i = longPlainEnd(s.Text, i) {
 		switch c := s.At(i); {
 		case c == '"' && copied == start:
 			return s.Text[start:i], i + 1, false
