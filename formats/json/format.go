@@ -23,15 +23,29 @@ func StrictFormat[T any]() formats.Format[T] { return format[T]{strict: true} }
 type format[T any] struct{ strict bool }
 
 func (f format[T]) NewDecoder(ctx context.Context, target formats.Target) (formats.Decoder[T], error) {
-	d := &Decoder{Strict: f.strict}
+	parser := newRecordParser(reflect.TypeFor[*T]())
 	record, log := recordShape(new(T)), drops.LogOf(ctx)
 	var isZero func(rawmem.Pointer) bool // nil unless a warning may still be due
 	if record.kind == reflect.Struct && len(record.keys) > 0 {
 		isZero = zeroTest(reflect.TypeFor[T]())
 	}
 	return func(data []byte, v *T) error { //nolint:contextcheck // a log record needs no deadline
-		err := d.Decode(data, v)
-		if isZero != nil && err == nil && isZero(rawmem.Pointer(v)) && warnOfNoMatch(log, data, v, target) {
+		if v == nil {
+			return Decode(data, v)
+		}
+		var zero T
+		var err error
+		*v = zero
+		if !parser.fill(data, rawmem.Pointer(v)) {
+			err = decodeSlowly(data, v)
+		}
+		if f.strict && err == nil {
+			in := inspect(data, record)
+			err = in.strictError()
+		}
+		// A record that fits the layout has the keys of an earlier one.
+		if isZero != nil && err == nil && !parser.layout.fitted && isZero(rawmem.Pointer(v)) &&
+			warnOfNoMatch(log, data, v, target) {
 			isZero = nil
 		}
 		return err

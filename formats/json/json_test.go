@@ -189,7 +189,7 @@ func compareEncoding(t *testing.T, v, equal any) {
 	standard := json.NewEncoder(want)
 	standard.SetEscapeHTML(false)
 	wantErr := standard.Encode(equal)
-	got, gotErr := encoder.Append([]byte("before "), v)
+	got, gotErr := encoder.Append(append(make([]byte, 0, want.Len()+256), "before "...), v)
 	if fmt.Sprint(gotErr) != fmt.Sprint(wantErr) || string(got) != strings.TrimSuffix(want.String(), "\n") {
 		t.Errorf("encode %T: got %q, %v; want %q, %v", v, got, gotErr, want, wantErr)
 	}

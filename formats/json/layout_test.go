@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/flink-go/flink-go/internal/format/jsonscan"
+	"github.com/flink-go/flink-go/internal/format/jsonstruct"
 )
 
 // Each odd record follows enough usual ones to meet their layout.
@@ -68,7 +68,7 @@ func TestRecordsOfOneLayoutAreThoseOfEncodingJSON(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if canSplit() && !d.parser.layout.fits([]byte(good)) {
+			if jsonstruct.Supported && !d.parser.layout.fitted {
 				t.Fatalf("there is no layout for %s", good)
 			}
 			compareDecodingWith(t, &d, reflect.TypeFor[record](), input)
@@ -76,21 +76,19 @@ func TestRecordsOfOneLayoutAreThoseOfEncodingJSON(t *testing.T) {
 	}
 }
 
-func canSplit() bool { return jsonscan.NewLayout([]string{"{"}, "}") != nil }
-
 func TestTheLayoutFollowsAStreamThatChanges(t *testing.T) {
 	var d Decoder
 	for _, form := range []string{`{"ts":%d,"user":"u"}`, `{"user":"u","ts":%d}`, `{"ts": %d}`} {
 		for i := range 2 * layoutPause {
 			compareDecodingWith(t, &d, reflect.TypeFor[click](), fmt.Sprintf(form, i))
 		}
-		if canSplit() && !d.parser.layout.fits(fmt.Appendf(nil, form, 1)) {
+		if jsonstruct.Supported && !d.parser.layout.fitted {
 			t.Errorf("there is no layout for %s", form)
 		}
 	}
 }
 
-func TestIntegersAreThoseOfStrconv(t *testing.T) {
+func TestNumbersAreThoseOfTheStandardLibrary(t *testing.T) {
 	r := rand.New(rand.NewPCG(11, 12))
 	all := []uint64{math.MaxUint64, math.MaxInt64, 1 << 63}
 	for n := range uint64(10000) {
@@ -101,6 +99,11 @@ func TestIntegersAreThoseOfStrconv(t *testing.T) {
 		if want := "x" + strconv.FormatUint(n, 10) + strconv.FormatInt(int64(n), 10); got != want {
 			t.Fatalf("got %s, want %s", got, want)
 		}
+		c := &click{TS: int64(n), Status: int(n % 1e16), Millis: float64(n%11e8) / 1000}
+		compareEncoding(t, c, c)
+	}
+	for _, f := range []float64{math.NaN(), math.Inf(1), math.Copysign(0, -1), 5e-324, 0.0005, 999999.999, 999999.9999} {
+		compareEncoding(t, &click{Millis: f}, &click{Millis: f})
 	}
 }
 
@@ -110,7 +113,7 @@ func TestEncodingIntoBuffersOfAnySize(t *testing.T) {
 		Long int `json:"a name of more than sixteen bytes"`
 	}{click{TS: -1700000000000, User: "u", Millis: 2.5, Tags: []string{"a"}}, 1}
 	want, wantErr := encoder.w.standard(nil, c)
-	for room := range len(want) + 32 {
+	for room := range len(want) + 96 {
 		got, err := encoder.Append(make([]byte, 0, room), c)
 		if err = cmp.Or(err, wantErr); err != nil || string(got) != string(want) {
 			t.Fatalf("with room for %d bytes: got %s, %v; want %s", room, got, err, want)

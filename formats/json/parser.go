@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/internal/format/jsonscan"
+	"github.com/flink-go/flink-go/internal/format/jsonstruct"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
@@ -37,16 +38,21 @@ func (r *recordParser) takes(v any) bool {
 }
 
 // decode reports whether it has decoded all of data.
-func (r *recordParser) decode(data []byte, v any) (done bool) {
-	if r.root == nil {
-		return false
-	}
+func (r *recordParser) decode(data []byte, v any) bool {
 	r.memory.Clear(rawmem.Address(v), 1)
-	r.Text, r.depth = rawmem.String(data), 0
-	if r.layout.fits(data) {
-		done = r.layout.parse(&r.scanner, rawmem.Address(v))
-	} else if done = r.Space(r.value(r.root, 0, rawmem.Address(v))) == len(data); done && r.members != nil {
-		r.layout.learn(&r.scanner, r.members)
+	return r.fill(data, rawmem.Address(v))
+}
+
+// fill is decode for the zero record at p.
+func (r *recordParser) fill(data []byte, p rawmem.Pointer) bool {
+	r.Text = rawmem.String(data)
+	done := r.layout.parse(&r.scanner, p, &r.memory)
+	if !done && r.root != nil {
+		r.depth = 0
+		done = r.Space(r.value(r.root, 0, p)) == len(data)
+		if done && r.members != nil {
+			r.layout.learn(&r.scanner, r.members)
+		}
 	}
 	r.Text = ""
 	return done
@@ -151,7 +157,7 @@ type structParser struct {
 type fieldParser struct {
 	*parser
 	offset uintptr
-	plain  reflect.Kind // String or Int64 if the usual values of the field are stored without a call
+	plain  jsonstruct.Kind // lets the usual values of the field be stored without a call
 }
 
 const maxFields = 256
@@ -163,11 +169,9 @@ func (c *parserCompiler) structParser(t reflect.Type) parseFunc {
 	}
 	names, o := new(shape), new(structParser)
 	for _, f := range fields {
-		of := fieldParser{parser: c.parserOf(f.typ), offset: f.offset}
+		of := fieldParser{parser: c.parserOf(f.typ), offset: f.offset, plain: plainKind(f.typ, hasOwnRules)}
 		if f.behind != nil {
 			of = fieldParser{parser: embeddedParser(f, of.parser)}
-		} else if !hasOwnRules(f.typ) {
-			of.plain = plainKind(f.typ)
 		}
 		names.keys, o.fields = append(names.keys, key{name: f.name}), append(o.fields, of)
 	}
@@ -175,15 +179,20 @@ func (c *parserCompiler) structParser(t reflect.Type) parseFunc {
 	return o.parse
 }
 
-// plainKind returns String or Int64 for a type that has the memory of these, and otherwise Invalid.
-func plainKind(t reflect.Type) reflect.Kind {
-	switch kind := t.Kind(); {
-	case kind == reflect.String:
-		return kind
-	case kind == reflect.Int64 || kind == reflect.Int && t.Size() == 8:
-		return reflect.Int64
+// plainKind returns the memory of a type, or Other if it or its elements have their own rules.
+func plainKind(t reflect.Type, hasRules func(reflect.Type) bool) jsonstruct.Kind {
+	switch {
+	case hasRules(t):
+	case t.Kind() == reflect.String:
+		return jsonstruct.String
+	case t.Kind() == reflect.Int64 || t.Kind() == reflect.Int && t.Size() == 8:
+		return jsonstruct.Int64
+	case t.Kind() == reflect.Float64:
+		return jsonstruct.Float64
+	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.String && !hasRules(t.Elem()):
+		return jsonstruct.Strings
 	}
-	return reflect.Invalid
+	return jsonstruct.Other
 }
 
 // embeddedParser takes the address of the outermost struct, and allocates those between it and the field.
@@ -225,12 +234,12 @@ func (o *structParser) parse(s *scanner, i int, p rawmem.Pointer) int {
 		f := &o.fields[k]
 		to := rawmem.Add(p, f.offset)
 		switch {
-		case f.plain == reflect.String && s.At(i) == '"':
+		case f.plain == jsonstruct.String && s.At(i) == '"':
 			if end := jsonscan.PlainEnd(text, i+1); s.At(end) == '"' {
 				*(*string)(to), i = s.Keep(text[i+1:end]), end+1
 				continue
 			}
-		case f.plain == reflect.Int64:
+		case f.plain == jsonstruct.Int64:
 			if n, end := s.Natural(i); end > i {
 				*(*int64)(to), i = n, end
 				continue

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/internal/format/jsonscan"
+	"github.com/flink-go/flink-go/internal/format/jsonstruct"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
 )
 
@@ -189,9 +190,9 @@ func enclose(dst []byte, start int, opening byte) []byte {
 }
 
 type fieldWriter struct {
-	lead    string       // a comma, the name and a colon
-	padded  [16]byte     // the start of lead
-	plain   reflect.Kind // String or Int64 if the field is written without a call of write
+	lead    string          // a comma, the name and a colon
+	padded  [16]byte        // the start of lead
+	plain   jsonstruct.Kind // lets the field be written without a call of write
 	offset  uintptr
 	write   *writeFunc
 	behind  []embeddedPointer
@@ -210,27 +211,37 @@ func (f *fieldWriter) appendLead(dst []byte) []byte {
 func (w *writer) structWriter(t place) writeFunc {
 	fields, usual := fieldsOf(t.Type)
 	var all []fieldWriter
+	var members []jsonstruct.Member
 	for _, f := range fields {
 		omitted, ok := omission(f)
 		usual = usual && ok
 		of := fieldWriter{
 			lead: "," + string(appendString(nil, f.name)) + ":", offset: f.offset, behind: f.behind, omitted: omitted,
-			write: w.funcOf(place{f.typ, t.addressable || f.behind != nil}),
+			write: w.funcOf(place{f.typ, t.addressable || f.behind != nil}), plain: plainKind(f.typ, encodesItself),
 		}
-		if copy(of.padded[:], of.lead); !encodesItself(f.typ) {
-			of.plain = plainKind(f.typ)
+		copy(of.padded[:], of.lead)
+		var member jsonstruct.Member
+		if omitted == nil && f.behind == nil {
+			member = jsonstruct.Member{Lead: of.lead, Kind: of.plain, Offset: f.offset}
 		}
-		all = append(all, of)
+		all, members = append(all, of), append(members, member)
 	}
 	if !usual {
 		return nil
 	}
+	vectors := jsonstruct.NewWriter(members)
 	return func(w *writer, dst []byte, record rawmem.Pointer) []byte {
 		if !w.enter() {
 			return dst
 		}
 		start := len(dst)
-		for i := range all {
+		for i := 0; i < len(all); i++ {
+			if vectors.Takes(i) {
+				dst, i = vectors.Append(dst, record, i)
+				if i == len(all) {
+					break
+				}
+			}
 			f, p := &all[i], record
 			for k := 0; k < len(f.behind) && p != nil; k++ {
 				p = *(*rawmem.Pointer)(rawmem.Add(p, f.behind[k].offset))
@@ -239,9 +250,9 @@ func (w *writer) structWriter(t place) writeFunc {
 				continue
 			}
 			switch dst, p = f.appendLead(dst), rawmem.Add(p, f.offset); f.plain {
-			case reflect.String:
+			case jsonstruct.String:
 				dst = appendString(dst, *(*string)(p))
-			case reflect.Int64:
+			case jsonstruct.Int64:
 				dst = appendInt(dst, *(*int64)(p))
 			default:
 				dst = (*f.write)(w, dst, p)

@@ -7,6 +7,7 @@
 //	exported       the structs of which a format would write nothing
 //	hive           partition values in directory names
 //	jsonscan       the tokens of JSON
+//	jsonstruct     JSON objects into and out of Go structs, with vector instructions
 //	keystore       the certificates and keys of Java clients: JKS, PKCS #12 and PEM
 //	parquetfile    the footers and pages of Parquet files
 //	protostruct    generated Protobuf messages, without reflection
