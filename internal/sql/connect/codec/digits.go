@@ -8,6 +8,7 @@ import (
 
 	"github.com/flink-go/flink-go/internal/format/swar"
 	"github.com/flink-go/flink-go/internal/sql/display"
+	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
 // eightDigits returns the decimal digits of n < 1e8 as the bytes of a word, the first digit lowest. Each step divides
@@ -42,6 +43,17 @@ func appendInt(dst []byte, n int64) []byte {
 		return appendDigits(appendInt(dst, int64(u/1e8)), eightDigits(u%1e8), 8)
 	}
 	return strconv.AppendInt(dst, n, 10)
+}
+
+// isSmallDecimal reports whether a DECIMAL is an int64 without a sign, of which one to eight digits are decimals.
+func isSmallDecimal(v *vector.Vector, row, scale int) bool {
+	return scale >= 1 && scale <= 8 && v.Ints[row] >= 0 && (v.Class != vector.Wide || v.High[row] == 0)
+}
+
+func appendSmallDecimal(dst []byte, unscaled uint64, scale int) []byte {
+	unit := swar.PowersOfTen[scale]
+	dst = append(appendInt(dst, int64(unscaled/unit)), '.')
+	return appendDigits(dst, eightDigits(unscaled%unit)>>(64-8*scale), scale)
 }
 
 // appendDouble is display.AppendFloat, but faster for a number with few decimals. No two texts of up to 15 digits are

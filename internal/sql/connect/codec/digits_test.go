@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/internal/format/swar"
+	"github.com/flink-go/flink-go/internal/sql/decimal"
 	"github.com/flink-go/flink-go/internal/sql/display"
+	"github.com/flink-go/flink-go/internal/sql/vector"
 )
 
 func TestNumbersAreWrittenAsByTheGeneralFunctions(t *testing.T) {
@@ -16,6 +18,14 @@ func TestNumbersAreWrittenAsByTheGeneralFunctions(t *testing.T) {
 	check := func(n int64) {
 		if got, want := appendInt([]byte("x"), n), "x"+strconv.FormatInt(n, 10); string(got) != want {
 			t.Fatalf("got %s, want %s", got, want)
+		}
+		scale, v := random.IntN(10), vector.Vector{Class: vector.Wide, Ints: []int64{n}, High: []int64{n & 1}}
+		if isSmallDecimal(&v, 0, scale) {
+			got := appendSmallDecimal(nil, uint64(n), scale)
+			want := decimal.Append(nil, decimal.Of(v.Class, v.Get(0)), scale)
+			if string(got) != string(want) {
+				t.Fatalf("got %s, want %s", got, want)
+			}
 		}
 		short := float64(n) / math.Pow10(random.IntN(12))
 		for _, f := range []float64{short, -short, math.Nextafter(short, 0)} {
@@ -36,7 +46,14 @@ func TestNumbersAreWrittenAsByTheGeneralFunctions(t *testing.T) {
 }
 
 func TestTimestampsAreWrittenAsByPackageTime(t *testing.T) {
+	var last lastSecond
 	check := func(micros int64) {
+		for _, near := range []int64{micros, micros + 1, micros + 999_999, micros + 1e6, micros - 1, micros} {
+			got, want := last.append([]byte("x"), near, 'T'), appendTimestamp([]byte("x"), near, 'T')
+			if string(got) != string(want) {
+				t.Fatalf("after a near timestamp: got %s, want %s", got, want)
+			}
+		}
 		want := "x" + time.UnixMicro(micros).UTC().Format("2006-01-02T15:04:05.999999")
 		if got := appendTimestamp([]byte("x"), micros, 'T'); string(got) != want {
 			t.Fatalf("got %s, want %s", got, want)

@@ -66,6 +66,7 @@ type node struct {
 	inPlace bool    // the ROW is not packed: its values stay in object
 	packed  []byte
 	minute  lastMinute
+	second  lastSecond
 
 	entries []vector.Value // of a MAP: keys and values
 	keys    map[string]int // index in entries

@@ -46,7 +46,9 @@ func (e *jsonEncoder) Append(dst []byte, b *vector.Batch, row int) ([]byte, erro
 		case m.typ.Kind == types.Double && isFinite(v.Floats[row]):
 			dst = append(appendDouble(m.appendPrefix(dst), v.Floats[row]), ',')
 		case m.typ.Kind == types.Timestamp && !e.PadFractions:
-			dst = append(appendTimestamp(append(m.appendPrefix(dst), '"'), v.Ints[row], e.separator), '"', ',')
+			dst = append(m.second.append(append(m.appendPrefix(dst), '"'), v.Ints[row], e.separator), '"', ',')
+		case m.typ.Kind == types.Decimal && !e.ShortDecimals && isSmallDecimal(v, row, m.typ.Scale):
+			dst = append(appendSmallDecimal(m.appendPrefix(dst), uint64(v.Ints[row]), m.typ.Scale), ',')
 		default:
 			dst = e.member(dst, m, v.Get(row))
 			if e.err != nil {
@@ -157,7 +159,7 @@ func AppendJSONString(dst []byte, s string) []byte {
 	}
 	dst = append(dst, '"')
 	for {
-		end := jsonscan.PlainEnd(s, 0)
+		end := jsonscan.VerbatimEnd(s)
 		dst = append(dst, s[:end]...)
 		if end == len(s) {
 			return append(dst, '"')

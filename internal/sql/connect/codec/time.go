@@ -172,3 +172,27 @@ func appendTimestamp(dst []byte, micros int64, separator byte) []byte {
 	dst = appendDate(dst, calendar.FloorDiv(micros, calendar.Day))
 	return appendClock(append(dst, separator), calendar.FloorMod(micros, calendar.Day))
 }
+
+// lastSecond remembers the text of the timestamp that a column wrote last, without its fraction.
+type lastSecond struct {
+	text   [len(time.DateTime)]byte // begins with 0 if there is none
+	micros int64
+}
+
+// append is appendTimestamp. The separator must not change.
+func (s *lastSecond) append(dst []byte, micros int64, separator byte) []byte {
+	if uint64(micros-s.micros) < uint64(calendar.Second) && s.text[0] != 0 {
+		dst = append(dst, s.text[:]...)
+		if micros == s.micros {
+			return dst
+		}
+		return appendFraction(dst, uint64(micros-s.micros)*100)
+	}
+	start := len(dst)
+	dst = appendTimestamp(dst, micros, separator)
+	// Not every year has four digits.
+	if len(dst) >= start+len(s.text) && dst[start+len(time.DateOnly)] == separator {
+		s.text, s.micros = [len(s.text)]byte(dst[start:]), micros-calendar.FloorMod(micros, calendar.Second)
+	}
+	return dst
+}
