@@ -104,7 +104,6 @@ type decoding[T any] struct {
 	decoder    BatchDecoder[T]
 	bulk       BulkDecoder // the decoder, or nil
 	attributes RecordAttributes
-	staged     []bookmark
 	bytes      int // of the records since Reset
 }
 
@@ -186,8 +185,8 @@ func (r *batchReader[T]) addInBulk(room int) int {
 	if r.bulk == nil || r.following != nil || r.begun.Rows > 0 && r.position.Offset <= r.begun.Offset {
 		return 0
 	}
-	r.staged = r.staged[:0]
-	for len(r.staged) < room && r.bytes < maxRowBytes && r.cursor.batch < len(r.current.batches) {
+	staged, first := 0, bookmark{r.cursor, r.position.Offset, r.position.Epoch}
+	for staged < room && r.bytes < maxRowBytes && r.cursor.batch < len(r.current.batches) {
 		record, _ := r.nextRecord()
 		if record == nil {
 			break
@@ -196,15 +195,18 @@ func (r *batchReader[T]) addInBulk(room int) int {
 			r.rewind(r.before)
 			break
 		}
-		r.staged, r.bytes = append(r.staged, r.before), r.bytes+record.size
+		staged, r.bytes = staged+1, r.bytes+record.size
 	}
-	if len(r.staged) == 0 {
+	if staged == 0 {
 		return 0
 	}
 	n := r.bulk.AddStaged()
-	if n < len(r.staged) {
-		r.rewind(r.staged[n])
-		r.singly = len(r.staged) - n - 1 // so no record is staged twice
+	if n < staged {
+		r.rewind(first)
+		for range n {
+			r.nextRecord()
+		}
+		r.singly = staged - n - 1 // so no record is staged twice
 	}
 	return n
 }

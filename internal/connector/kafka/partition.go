@@ -123,7 +123,9 @@ func (p *partition) nextRecord() (*record, stream.Status) {
 		if p.holdsAt(r.Offset) {
 			return nil, stream.Waiting
 		}
-		p.before = bookmark{*at, p.position.Offset, p.position.Epoch}
+		// A copy of the whole cursor would stall the processor, which has just stored its fields one by one.
+		p.before.batch, p.before.read, p.before.at = at.batch, at.read, at.at
+		p.before.offset, p.before.epoch = p.position.Offset, p.position.Epoch
 		if at.read, at.at = at.read+1, end; at.read == b.count {
 			*at = cursor{batch: at.batch + 1}
 		}

@@ -162,7 +162,7 @@ func (p *producer) fail(err error) {
 // reserve returns an empty record and the arena for its bytes.
 func (p *producer) reserve() (*kgo.Record, *[]byte) {
 	if p.arena == nil || cap(p.arena) > 2*p.maxBytes {
-		p.arena = []byte{}
+		p.arena = make([]byte, 0, 1<<10) // Encoders are faster with room to spare.
 	}
 	p.record, p.arena = kgo.Record{Headers: p.record.Headers[:0]}, p.arena[:0]
 	return &p.record, &p.arena

@@ -62,6 +62,38 @@ type record struct {
 // parse reads the record at index i of the bytes, and returns the index after it. It leaves the topic and the partition
 // alone, and reuses the headers.
 func (b *fetchedBatch) parse(i int, r *record) (end int, ok bool) {
+	// Most records have no headers, and only numbers of one or two bytes. Those are cut from whole words.
+	data := b.records[i:]
+	if len(data) < 16 {
+		return b.parseAny(i, r)
+	}
+	length, w, start := cutShortVarint(binary.LittleEndian.Uint64(data), 0)
+	timeDelta, w, at := cutShortVarint(w>>8, start+1) // after the attributes, which are unused
+	offsetDelta, _, at := cutShortVarint(w, at)
+	keyLength, _, key := cutShortVarint(uint64(binary.LittleEndian.Uint16(data[at:])), at)
+	end, keyEnd := start+int(length>>1), key+int(keyLength>>1)
+	if end > len(data) || keyEnd+2 > end || keyLength&1 != 0 && keyLength != nullLength {
+		return b.parseAny(i, r)
+	}
+	valueLength, _, value := cutShortVarint(uint64(binary.LittleEndian.Uint16(data[keyEnd:])), keyEnd)
+	if length|timeDelta|offsetDelta|keyLength|valueLength >= shortVarints || (length|valueLength)&1 != 0 ||
+		value+int(valueLength>>1) != end-1 || data[end-1] != 0 {
+		return b.parseAny(i, r)
+	}
+	r.Key, r.Value, r.Headers, r.size = nil, data[value:end-1:end-1], r.Headers[:0], end-start
+	r.Offset, r.NoKey, r.Tombstone = b.baseOffset+signed(offsetDelta), keyLength == nullLength, false
+	if !r.NoKey {
+		r.Key = data[key:keyEnd:keyEnd]
+	}
+	if b.baseTime+signed(timeDelta) != r.millis || r.millis == 0 || b.sameTime {
+		b.setTime(r, signed(timeDelta))
+	}
+	prefetch(data, end)
+	return i + end, true
+}
+
+// parseAny is parse for every record.
+func (b *fetchedBatch) parseAny(i int, r *record) (end int, ok bool) {
 	length, i := varint(b.records, i)
 	if length < 0 || length > int64(len(b.records)-i) {
 		return 0, false
@@ -80,6 +112,11 @@ func (b *fetchedBatch) parse(i int, r *record) (end int, ok bool) {
 		r.Headers = append(r.Headers, Header{rawmem.String(key), value})
 	}
 	r.Offset, r.NoKey, r.Tombstone = b.baseOffset+offsetDelta, r.Key == nil, r.Value == nil
+	b.setTime(r, timeDelta)
+	return len(data), i <= len(data)
+}
+
+func (b *fetchedBatch) setTime(r *record, timeDelta int64) {
 	if b.sameTime {
 		timeDelta = 0
 	}
@@ -88,7 +125,29 @@ func (b *fetchedBatch) parse(i int, r *record) (end int, ok bool) {
 	} else if millis != r.millis || millis == 0 {
 		r.millis, r.Time = millis, time.UnixMilli(millis)
 	}
-	return len(data), i <= len(data)
+}
+
+// prefetch is called for each record, with its size and the memory from its start on. It asks for the memory of later
+// records, because batches do not stay in the processor's cache.
+func prefetch(data []byte, size int) {
+	const ahead, cacheLine = 1 << 10, 64
+	for i, end := ahead, min(ahead+size, 2*ahead, len(data)); i < end; i += cacheLine {
+		rawmem.Prefetch(rawmem.Pointer(&data[i]))
+	}
+}
+
+// These are varints before signed decodes them: that of -1, and the first that takes more than two bytes.
+const nullLength, shortVarints = 1, 1 << 14
+
+func signed(u uint64) int64 { return int64(u>>1) ^ -int64(u&1) }
+
+// cutShortVarint reads the varint at index i from a word of the bytes there. For a longer one, u is at least
+// shortVarints.
+func cutShortVarint(w uint64, i int) (u, rest uint64, next int) {
+	if w&0x80 == 0 {
+		return w & 0x7f, w >> 8, i + 1
+	}
+	return w&0x7f | w>>1&0x7f80, w >> 16, i + 2
 }
 
 // varint reads the number at index i. After a fault, and from then on, next is beyond the data.
@@ -98,7 +157,7 @@ func varint(data []byte, i int) (n int64, next int) {
 		c := data[i]
 		i++
 		if u |= uint64(c&0x7f) << shift; c < 0x80 {
-			return int64(u>>1) ^ -int64(u&1), i
+			return signed(u), i
 		}
 	}
 	return 0, len(data) + 1
@@ -167,10 +226,15 @@ func (b *outgoingBatch) add(r *kgo.Record, millis int64, maxBytes int) bool {
 	if b.count > 0 && before+len(r.Key)+len(r.Value) > maxBytes { // an attempt would leave the buffer larger
 		return false
 	}
+	if before+len(r.Key)+len(r.Value)+recordOverhead > cap(b.data) && b.count > 0 && cap(b.data) < maxBytes {
+		// Growing by a quarter, as append does, would copy a large batch five times.
+		b.data = append(make([]byte, 0, min(2*cap(b.data), maxBytes)), b.data...)
+	}
 	if b.data = appendRecord(b.data, r, millis-b.baseTime, int64(b.count)); len(b.data) > maxBytes && b.count > 0 {
 		b.data = b.data[:before]
 		return false
 	}
+	prefetch(b.data[before:cap(b.data)], len(b.data)-before)
 	b.count, b.maxTime = b.count+1, max(b.maxTime, millis)
 	return true
 }

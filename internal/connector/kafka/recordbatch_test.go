@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -261,6 +262,25 @@ func TestMalformedRecordsAreRefusedAsByFranzGo(t *testing.T) {
 		want, _, _ := referenceRead(raw, 0, readUncommitted)
 		if _, ok := (&fetchedBatch{records: data}).parse(0, new(record)); ok != (len(want) == 1) {
 			t.Fatalf("%x: accepted %t, but franz-go finds %q", data, ok, want)
+		}
+	}
+}
+
+func TestUsualRecordsAreParsedAsAllOthers(t *testing.T) {
+	t.Parallel()
+	g := generator{rand.New(rand.NewPCG(5, 5))}
+	var got, want record
+	for range 50_000 {
+		data := referenceRecord(nil, g.record(), int64(int16(g.Uint32()))>>g.IntN(16), g.Int32N(1<<g.IntN(16)))
+		for range g.IntN(3) {
+			data[(len(data)-1+g.IntN(12))%len(data)] = byte(g.Uint32() >> g.IntN(33))
+		}
+		data = append(data[:len(data)-g.IntN(2)], make([]byte, g.IntN(16))...)
+		b := fetchedBatch{records: data, baseTime: g.Int64N(3), sameTime: g.IntN(4) == 0}
+		end, ok := b.parse(0, &got)
+		wantEnd, wantOK := b.parseAny(0, &want)
+		if end != wantEnd || ok != wantOK || !reflect.DeepEqual(got, want) {
+			t.Fatalf("%.40x: got %+v up to %d, %t; want %+v up to %d, %t", data, got, end, ok, want, wantEnd, wantOK)
 		}
 	}
 }
