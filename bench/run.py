@@ -15,6 +15,7 @@ WORKLOADS = {
     "patterns": ("Patterns in Go, beside Flink's CEP", "python3 bench/workloads/patterns.py"),
     "kafka": ("The same jobs from topic to topic", "bench/kafka/run.sh"),
     "kafka latency": ("From a topic to a read_committed consumer, beside Flink", "bench/kafka/run.sh -latency"),
+    "json": ("The JSON format, beside sonic, goccy/go-json and encoding/json", "go run -C bench/peers/json ."),
     "checkpoint": ("The CPU time of a checkpoint, beside the last release", "python3 bench/workloads/checkpoint.py"),
     "sql": ("Nexmark in SQL, beside Flink", "pybench.sh run bench/nexmark-sql/run.py", "pybench"),
     "sql cluster": ("The same on a cluster, from Kafka to Kafka", "pybench.sh run bench/nexmark-sql/run.py cluster",
