@@ -42,6 +42,56 @@ func TestOtherKeysNeedConsent(t *testing.T) {
 	}
 }
 
+func TestAnotherAggregateIsNoticed(t *testing.T) {
+	type keyed = stream.Keyed[uint64, uint64]
+	cents, euros := func(n uint64) int64 { return int64(n) }, func(n uint64) int64 { return int64(n) / 100 }
+	hours := window.Tumbling(time.Hour)
+	sum := func(f func(uint64) int64) func(*keyed) {
+		return func(k *keyed) { stream.Discard(stream.Sum(k, f).UID("n")) }
+	}
+	sums := func(spec window.Spec, f func(uint64) int64) func(*keyed) {
+		return func(k *keyed) { stream.Discard(window.Sums(k, spec, f).UID("n")) }
+	}
+	for i, c := range []struct {
+		was, now        func(*keyed)
+		refused, warned bool
+	}{
+		{was: sum(cents), now: sum(cents)},
+		{was: sums(hours, cents), now: sums(hours, cents)},
+		{was: sum(cents), now: sum(euros), warned: true},
+		{was: sums(hours, cents), now: sums(hours, euros), warned: true},
+		{was: sums(hours.Combine(), cents), now: sums(hours.Combine(), euros), warned: true},
+		{was: sum(cents), now: func(k *keyed) { stream.Discard(stream.Count(k).UID("n")) }, refused: true},
+		{was: sums(hours, cents), now: func(k *keyed) { stream.Discard(window.Counts(k, hours).UID("n")) }, refused: true},
+		{
+			was: func(k *keyed) { stream.Discard(stream.MinBy(k, cents).UID("n")) },
+			now: func(k *keyed) { stream.Discard(stream.MaxBy(k, cents).UID("n")) }, refused: true,
+		},
+	} {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			with := func(aggregate func(*keyed)) func(*stream.Stream[uint64]) {
+				return func(s *stream.Stream[uint64]) {
+					s = stream.Map(s, func(n uint64) uint64 { return n }).UID("before")
+					s = stream.EventTime(s, stream.TimestampsMillis(func(*uint64) int64 { return 1e12 })).UID("time")
+					aggregate(stream.KeyBy(s, func(n uint64) uint64 { return n % 4 }))
+				}
+			}
+			retained(t, with(c.was))
+			var err error
+			told := stderrWhile(t, func() error {
+				err = readNumbers(t, 1, with(c.now))
+				return nil
+			})
+			if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "would continue from") {
+				t.Errorf("got %v", err)
+			}
+			if strings.Contains(told, "to start anew") != c.warned {
+				t.Errorf("it has said: %s", told)
+			}
+		})
+	}
+}
+
 func TestConsentIsNotAdvisedWhereItCannotHelp(t *testing.T) {
 	retained(t, func(s *stream.Stream[uint64]) {
 		keyed := stream.KeyBy(s, func(n uint64) uint64 { return n % 2 })

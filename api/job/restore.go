@@ -80,12 +80,7 @@ func (r *role) restored(
 // only if it has the checkpoint directory of the earlier job.
 func warnOfInputs(ctx context.Context, registry *storage.Registry, meta *checkpoint.Metadata, job *graph.JobGraph) {
 	kind := checkpoint.Kind(meta.GetKind())
-	switch {
-	case len(resume.InputsOf(job)) == 0:
-	case kind == checkpoint.Drain:
-		job.Warnings = append(job.Warnings, meta.URL+" is of a stop with --drain, which has closed all windows: "+
-			"a further record of such a window starts it anew, and that result replaces the earlier one in a view")
-	case kind == checkpoint.Savepoint, meta.Newer(ctx, registry) != "":
+	if len(resume.InputsOf(job)) > 0 && (kind == checkpoint.Savepoint || meta.Newer(ctx, registry) != "") {
 		job.Warnings = append(job.Warnings, "the job of "+meta.URL+" did not stop with it: if that job has a later "+
 			"checkpoint, the records that it acknowledged in between are lost")
 	}

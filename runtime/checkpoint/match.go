@@ -96,6 +96,9 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 	for _, s := range states {
 		switch {
 		case regrouped[s.ID]:
+		case s.Outcome == compat.Dropped && s.Kind == "timers" && !isSQL(job):
+			fault("%v: the operator no longer handles them; keep its method OnTimer or OnProcessingTimer, or allow "+
+				"state that is not restored (--allowNonRestoredState)", s)
 		case s.Outcome == compat.Dropped:
 			fault("%v: the job does not declare it any more; declare it, or allow state that is not restored (--allowNonRestoredState)", s)
 		case s.Outcome == compat.Empty:

@@ -3,6 +3,7 @@ package change
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/compat"
@@ -23,7 +24,7 @@ type Verdict struct {
 	*compat.Report
 	Refusal     error // why the job must not start, or nil
 	UsesConsent bool  // it would be refused without
-	// Warnings name the fields that are dropped, and the key functions that were edited.
+	// Warnings name the fields that are dropped, the key functions that were edited, and a drained savepoint.
 	Warnings []string
 }
 
@@ -44,6 +45,11 @@ func Judge(meta *pb.CheckpointMetadata, next *graph.JobGraph, t Terms) (v Verdic
 		if c.Edited { // Most restores are of an unchanged program.
 			v.Warnings = append(v.Warnings, keyWarning(c))
 		}
+	}
+	drained := checkpoint.Kind(meta.GetKind()) == checkpoint.Drain
+	if drained && slices.ContainsFunc(lineage.Of(next), lineage.Operator.HasKeyedState) {
+		v.Warnings = append(v.Warnings, "the savepoint is of a stop with --drain, which has closed all windows and fired "+
+			"all event-time timers: a further record of such a window starts it anew, and gives a second, partial result")
 	}
 	return v, nil
 }

@@ -180,3 +180,21 @@ func TestEditedSettings(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestDrainedSavepointWarnsAJobWithKeyedState(t *testing.T) {
+	for _, text := range []string{"Map", "Sum"} {
+		for _, kind := range []checkpoint.Kind{checkpoint.Stop, checkpoint.Drain} {
+			c := program{text: text}.plan(t, map[string]string{})
+			meta := checkpointOf(c)
+			meta.Kind = string(kind)
+			for _, s := range meta.GetVertices()[len(c.Job.Vertices)-1].GetSubtasks()[0].GetSections() {
+				c.Job.Vertices[1].Operators[0].States = []graph.State{{Kind: s.GetKind(), Name: s.GetName(), Meta: s.GetMeta()}}
+			}
+			v, err := change.Judge(meta.CheckpointMetadata, c.Job, change.Terms{})
+			warns := strings.Contains(fmt.Sprint(v.Warnings), "--drain")
+			if err != nil || v.Refusal != nil || warns != (text == "Sum" && kind == checkpoint.Drain) {
+				t.Errorf("%s after %s: %+v, %v", text, kind, v, err)
+			}
+		}
+	}
+}

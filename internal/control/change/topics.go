@@ -28,7 +28,8 @@ func renamedTopics(running, next *graph.JobGraph) (warnings []string) {
 		for _, now := range NamedTopics(next) {
 			if now.Operator == was.Operator && now.Subscriber != was.Subscriber {
 				warnings = append(warnings, fmt.Sprintf("the job subscribes as %q instead of %q, for which its publisher "+
-					"still keeps records: remove that with flink-go topics forget", now.Subscriber, was.Subscriber))
+					"keeps records until you remove that with flink-go topics forget; flink-go topics shows its topic",
+					now.Subscriber, was.Subscriber))
 			}
 			switch {
 			case now.Operator != was.Operator || now.Topic == was.Topic:

@@ -22,17 +22,18 @@ func (in Input) Trait() string {
 	return Trait(nil) + inputPrefix + string(text)
 }
 
-func parseInput(traits string) (in Input) {
-	_, text, _ := strings.Cut(traits, inputPrefix)
-	if json.Unmarshal([]byte(text), &in) != nil {
-		return Input{}
+// parseLast returns the last of the traits if it has the prefix, and otherwise the zero value.
+func parseLast[T any](traits, prefix string) (trait T) {
+	_, text, _ := strings.Cut(traits, prefix)
+	if json.Unmarshal([]byte(text), &trait) != nil {
+		return *new(T)
 	}
-	return in
+	return trait
 }
 
 // CompareInputs is like Compare for the Input of two versions. It reports only evidence of an edit.
 func CompareInputs(wasTraits, nowTraits string) Finding {
-	was, now := parseInput(wasTraits), parseInput(nowTraits)
+	was, now := parseLast[Input](wasTraits, inputPrefix), parseLast[Input](nowTraits, inputPrefix)
 	const remedy = "give the source another UID, and only input that it has not read"
 	times := compareTimestamps(was, now)
 	switch {

@@ -41,6 +41,7 @@ func Cut(traits string) (others, keys string) {
 
 func parse(traits string) (samples []Sample) {
 	_, text, _ := strings.Cut(traits, traitPrefix)
+	text, _, _ = strings.Cut(text, "\n") // Other traits follow on their own lines.
 	if json.Unmarshal([]byte(text), &samples) != nil {
 		return nil
 	}

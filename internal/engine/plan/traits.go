@@ -59,11 +59,31 @@ func (n *Node) describe() {
 	slices.Sort(t.digests)
 	n.Traits = strings.Join(slices.Compact(t.digests), " ")
 	samples, input := n.sampleKeys(), n.sampleInput()
-	if samples != nil {
-		n.Traits += " " + keysample.Trait(samples)
+	aggregate := n.aggregateTrait()
+	if samples != nil || aggregate != "" {
+		n.Traits += " " + keysample.Trait(samples) + aggregate
 	} else if input != (keysample.Input{}) && !n.plan.IsBatch() {
 		n.Traits += " " + input.Trait()
 	}
+}
+
+// aggregateTrait is empty unless the operator keeps the state of a built-in aggregate.
+func (n *Node) aggregateTrait() string {
+	builtIn := slices.Contains([]string{"Count", "Sum", "MinBy", "MaxBy"}, strings.TrimPrefix(n.Verb, "Window"))
+	if !builtIn || !n.Stateful || len(n.Inputs) == 0 || n.plan.IsBatch() {
+		return ""
+	}
+	a := keysample.Aggregate{Verb: n.Verb}
+	calls, before := n.calls, n.plan.nodes[n.Inputs[0].Source.Index]
+	if before.Verb == n.Verb+"Combine" {
+		calls = before.calls
+	}
+	for _, f := range calls {
+		if isOfProgram(f) && reflect.TypeOf(f).NumIn() == 1 && !funccode.WritesVariable(reflect.ValueOf(f)) {
+			a.Value = new(keysample.Of(f))
+		}
+	}
+	return a.Trait()
 }
 
 func (n *Node) sampleInput() (in keysample.Input) {
