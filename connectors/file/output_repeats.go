@@ -51,7 +51,7 @@ func (o *output) warnOfRepeatedOutput() {
 			"their input again, the directory gets those records twice", "latest", shown(other.Path))
 	default:
 		drops.Notice(o.ctx.Log(), "the directory has part files that are newer than the restored state: unless another "+
-			"sink wrote them, their records are written again. Remove the files from between the snapshot and this start",
-			"latest", shown(other.Path))
+			"sink wrote them, their records are written again. Once that has happened, remove the files from between "+
+			"the snapshot and this start", "latest", shown(other.Path))
 	}
 }

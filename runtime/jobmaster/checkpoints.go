@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/epoch"
 	"github.com/flink-go/flink-go/internal/control/jobstart"
 	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
@@ -105,6 +106,11 @@ func settingsOf(cfg *config) (*checkpoints, error) {
 	}
 	if job.Config.Staged() { // the cluster's interval is for streaming jobs
 		c.settings.Interval = 0
+	}
+	subscribes := slices.ContainsFunc(job.Topics, func(use graph.TopicUse) bool { return use.Type == nil })
+	if subscribes && job.Config.Checkpointing.Retention == "" && c.settings.Retention == checkpoint.NoExternalized {
+		// A mistake in its publisher can fail the job, and the topic no longer has the records to rebuild its state.
+		c.settings.Retention = checkpoint.DeleteOnCancellation
 	}
 	if job.RefillOf != (core.JobID{}) {
 		if c.settings.Interval <= 0 {

@@ -262,12 +262,19 @@ func TestRetention(t *testing.T) {
 		{"DELETE_ON_CANCELLATION", "fail", true},
 		{"NO_EXTERNALIZED_CHECKPOINTS", "fail", false},
 		{"NO_EXTERNALIZED_CHECKPOINTS", "close", true},
+		{"", "fail", true}, // of a subscriber
+		{"", "cancel", false},
 	} {
 		t.Run(test.retention+" "+test.end, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, c *cluster) {
 				a := c.addTM("a", 1)
 				x, configure := c.withCheckpoints(func(s *graph.Checkpointing) { s.Retention = test.retention })
-				m := c.newJob(configure, "source*1", "sink*1")
+				m := c.newJob(func(cfg *Config) {
+					configure(cfg)
+					if test.retention == "" {
+						cfg.Job.Topics = []graph.TopicUse{{Topic: "orders"}}
+					}
+				}, "source*1", "sink*1")
 				time.Sleep(15 * time.Second)
 				switch test.end {
 				case "cancel":

@@ -72,5 +72,9 @@ func Warnings(running, next *graph.JobGraph) []string {
 	for _, c := range lineage.KeyChanges(lineage.Of(running), next) {
 		warnings = append(warnings, keyWarning(c))
 	}
+	if running.Config.Checkpointing.Interval > 0 && next.Config.Checkpointing.Interval <= 0 {
+		warnings = append(warnings, "the new version sets no checkpoint interval: unless the cluster has one, its sinks "+
+			"commit only when it stops, and its topics fail the subscribers that need more than at-most-once delivery")
+	}
 	return append(warnings, renamedTopics(running, next)...)
 }

@@ -24,3 +24,12 @@ func TestAnotherTopicIsWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+func TestLostCheckpointIntervalIsWarnedOf(t *testing.T) {
+	var with, without graph.JobGraph
+	with.Config.Checkpointing.Interval = 1
+	lost, gained := change.Warnings(&with, &without), change.Warnings(&without, &with)
+	if !strings.Contains(fmt.Sprint(lost), "no checkpoint interval") || len(gained) > 0 {
+		t.Errorf("got %q and %q", lost, gained)
+	}
+}

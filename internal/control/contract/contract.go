@@ -136,14 +136,16 @@ func takenAway(was *Type, r *Reading, now Mismatches) Mismatches {
 	})
 }
 
+const howToChange = "Publish the old field beside the new one until that subscriber no longer reads it"
+
 func (s *Subscriber) remedy(next *Type) string {
 	switch {
 	case next.isMaterialized():
 		return "Keep what it reads, change it first, or cancel it and remove it with flink-go topics forget"
 	case s.Away:
-		return "Keep what it reads, change it first, remove it with flink-go topics forget, or " + howToConsent
+		return howToChange + ", remove it with flink-go topics forget, or " + howToConsent
 	}
-	return "Keep what it reads, change it first, or " + howToConsent
+	return howToChange + ", or " + howToConsent
 }
 
 // Subscribe adds what a source would lack in a topic. A publisher that does not run may come back with another type.
@@ -155,7 +157,8 @@ func (f *Findings) Subscribe(topic string, t *Type, r *Reading, publisherRuns bo
 		f.Warnings = append(f.Warnings, fmt.Sprintf("topic %q: this job would read zero values: %s", topic, all))
 	case publisherRuns && !r.Materialized:
 		f.Breaks = append(f.Breaks, Break{
-			fmt.Sprintf("topic %q: this job would fail: %s", topic, all), "Correct that, or change the publisher first",
+			fmt.Sprintf("topic %q: this job would fail: %s", topic, all),
+			"Correct that, or first let the publisher add a field for what this job needs",
 		})
 	default:
 		f.Warnings = append(f.Warnings, fmt.Sprintf("topic %q: this job would fail: %s", topic, all))
