@@ -5,6 +5,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/history"
 	"github.com/flink-go/flink-go/runtime/explain"
 )
@@ -36,9 +37,9 @@ func (s *Server) explain(ctx context.Context, q *query) (any, error) {
 	}
 	all := explain.Findings(f)
 	s.monitor.Diagnosed(j.ID, all[0])
-	out := explanationView(f, all[0])
+	out := explanationView(j.Graph, f, all[0])
 	for _, found := range all[1:] {
-		out.Also = new(append(out.Findings()[1:], explanationView(f, found)))
+		out.Also = new(append(out.Findings()[1:], explanationView(j.Graph, f, found)))
 	}
 	out.Memory = memoryView(f)
 	if len(j.Changes) > 0 {
@@ -73,11 +74,11 @@ func memoryView(f *explain.Facts) *[]rest.MemoryHolder {
 	return &all
 }
 
-func explanationView(f *explain.Facts, found explain.Finding) rest.Explanation {
+func explanationView(g *graph.JobGraph, f *explain.Facts, found explain.Finding) rest.Explanation {
 	out := rest.Explanation{Health: found.Cause.Health(), Cause: string(found.Cause), Sentence: found.Sentence,
 		Metric: found.Metric, Value: found.Value, Since: found.Since, Now: f.Now}
 	if found.Vertex >= 0 {
-		v := &f.Vertices[found.Vertex]
+		v := &g.Vertices[found.Vertex] // Programs match its name with other routes, so this is not its title.
 		out.Vertex, out.Name = &v.ID, v.Name
 	}
 	if found.Subtask >= 0 {

@@ -225,18 +225,10 @@ func (s *Server) operators(ctx context.Context, q *query) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := rest.JobOperators{Operators: []rest.Operator{}}
 	if j.Graph == nil {
-		return out, nil
+		return rest.JobOperators{Operators: []rest.Operator{}}, nil
 	}
-	labels := monitor.Labels(j.Graph)
-	for _, v := range j.Graph.Vertices {
-		for _, op := range v.Operators {
-			out.Operators = append(out.Operators,
-				rest.Operator{ID: op.ID, UID: op.UID, Name: op.Name, Vertex: v.ID, Label: labels[op.ID]})
-		}
-	}
-	return out, nil
+	return rest.JobOperators{Operators: monitor.Operators(j.Graph)}, nil
 }
 
 func (s *Server) jobConfig(ctx context.Context, q *query) (any, error) {

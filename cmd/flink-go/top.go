@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/leader/monitor"
 )
 
 // topJob is a job as top shows it.
@@ -36,6 +38,7 @@ type topJob struct {
 type topVertex struct {
 	ID            core.VertexID `json:"id"`
 	Name          string        `json:"name"`
+	Title         string        `json:"title,omitempty"` // with the UIDs and functions of the program
 	Parallelism   int           `json:"parallelism"`
 	Running       int           `json:"running"`
 	In            float64       `json:"records-in-per-second"`
@@ -175,8 +178,11 @@ func look(ctx context.Context, client *rest.Client, only core.JobID) (topView, e
 		}
 		marks, _ := client.JobWatermarks(ctx, j.ID) // without them, watermarks are shown as unknown
 		if details, err := client.Job(ctx, j.ID); err == nil {
+			titles := vertexTitles(ctx, client, j.ID)
 			for _, x := range details.Vertices {
-				t.Vertices = append(t.Vertices, lookAt(ctx, client, j.ID, x, marks))
+				vertex := lookAt(ctx, client, j.ID, x, marks)
+				vertex.Title = titles[x.ID]
+				t.Vertices = append(t.Vertices, vertex)
 			}
 		}
 		v.Jobs = append(v.Jobs, t)
@@ -185,6 +191,12 @@ func look(ctx context.Context, client *rest.Client, only core.JobID) (topView, e
 		return v, core.E("show job", core.NotFound, only.String(), fmt.Errorf("the cluster knows no such job"))
 	}
 	return v, ctx.Err()
+}
+
+// vertexTitles has none for an older cluster, or if the request fails. The vertices then keep their names.
+func vertexTitles(ctx context.Context, client *rest.Client, job core.JobID) map[core.VertexID]string {
+	operators, _ := client.Operators(ctx, job)
+	return monitor.VertexTitles(operators)
 }
 
 // lookAt asks for the metrics of a vertex; those that cannot be had are not known.
@@ -248,7 +260,8 @@ func (v topView) text(width, height int) []byte {
 		_, _ = fmt.Fprintln(w, "running\tin/s\tout/s\tbusy\theld\tidle\tlag\t  vertex")
 		for _, x := range j.Vertices {
 			_, _ = fmt.Fprintf(w, "%d/%d\t%s\t%s\t%s\t%s\t%s\t%s\t  %s\n", x.Running, x.Parallelism, rate(x.In), rate(x.Out),
-				percent(x.Busy), percent(x.Backpressured), percent(x.Idle), x.lag(v.At), printable(x.Name))
+				percent(x.Busy), percent(x.Backpressured), percent(x.Idle), x.lag(v.At),
+				printable(cmp.Or(x.Title, x.Name)))
 		}
 	}
 	_ = w.Flush()

@@ -36,10 +36,11 @@ func (m *Monitor) Facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.
 		return f
 	}
 	all := m.fetcher.current(ctx, j)
+	labels, titles := labelsOf(j.Graph), VertexTitles(Operators(j.Graph))
 	f.Vertices = make([]explain.Vertex, len(j.Vertices))
 	for i := range j.Vertices {
 		g := &j.Graph.Vertices[i]
-		v := explain.Vertex{ID: g.ID, Name: g.Name}
+		v := explain.Vertex{ID: g.ID, Name: cmp.Or(titles[g.ID], g.Name)}
 		for _, in := range g.Inputs {
 			up := slices.IndexFunc(j.Graph.Vertices, func(v graph.JobVertex) bool { return v.ID == in.Source })
 			v.Inputs = append(v.Inputs, up)
@@ -73,7 +74,7 @@ func (m *Monitor) Facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.
 			}
 			v.Subtasks = append(v.Subtasks, t)
 		}
-		v.Operators, v.Holders = m.operatorFacts(ctx, j, g, groups), holderFacts(g, groups)
+		v.Operators, v.Holders = m.operatorFacts(ctx, j, g, labels, groups), holderFacts(g, labels, groups)
 		f.Vertices[i] = v
 	}
 	m.checkpointFacts(ctx, j, f)

@@ -57,7 +57,8 @@ var skipCounters = []string{"numRecordsSkipped", "skippedRecords", "numNullRecor
 
 // operatorFacts sums up the operators of a vertex from the metrics of its running subtasks.
 func (m *Monitor) operatorFacts(
-	ctx context.Context, j *scheduler.ArchivedJob, v *graph.JobVertex, groups metricGroups,
+	ctx context.Context, j *scheduler.ArchivedJob, v *graph.JobVertex, labels map[core.OperatorID]string,
+	groups metricGroups,
 ) []explain.Operator {
 	_, dropped := drops.Split(j.Accumulators)
 	slices.SortFunc(dropped, func(a, b drops.Drop) int { return cmp.Compare(b.Count, a.Count) })
@@ -65,7 +66,7 @@ func (m *Monitor) operatorFacts(
 	for i, g := range v.Operators {
 		own := groups.where(metrics.ScopeOperator, metrics.VarOperator, g.ID.String())
 		op := explain.Operator{
-			Name: g.Name, In: own.sum("numRecordsIn"),
+			Name: title(labels[g.ID], g.Name), In: own.sum("numRecordsIn"),
 			InRate: own.sum("numRecordsInPerSecond"), OutRate: own.sum("numRecordsOutPerSecond"),
 			Late: own.sum("numLateRecordsDropped"), LateRate: own.sum("numLateRecordsDroppedPerSecond"),
 			Pending: own.sum("pendingRecords"), PendingGrowth: own.sum("pendingRecordsGrowthPerSecond"),
@@ -103,7 +104,7 @@ func (m *Monitor) operatorFacts(
 }
 
 // holderFacts sums up what the operators of a vertex keep in memory.
-func holderFacts(v *graph.JobVertex, groups metricGroups) (all []explain.Holder) {
+func holderFacts(v *graph.JobVertex, labels map[core.OperatorID]string, groups metricGroups) (all []explain.Holder) {
 	const varHolder = "holder"
 	for _, op := range v.Operators {
 		first := len(all)
@@ -111,7 +112,7 @@ func holderFacts(v *graph.JobVertex, groups metricGroups) (all []explain.Holder)
 			what := metrics.VarOf(g, varHolder)
 			i := slices.IndexFunc(all[first:], func(h explain.Holder) bool { return h.What == what })
 			if i < 0 {
-				i, all = len(all)-first, append(all, explain.Holder{Operator: op.Name, What: what})
+				i, all = len(all)-first, append(all, explain.Holder{Operator: title(labels[op.ID], op.Name), What: what})
 			}
 			bytes, _ := valueOf(g, "memoryBytes")
 			all[first+i].Bytes += bytes

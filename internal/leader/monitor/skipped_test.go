@@ -12,7 +12,7 @@ import (
 func TestEachWayOfSkippingCountsAgainstHealth(t *testing.T) {
 	v := &graph.JobVertex{Operators: []graph.Operator{{Name: "Source"}}}
 	for _, name := range []string{"numRecordsSkipped", "skippedRecords", "numNullRecordsDropped"} {
-		op := new(Monitor).operatorFacts(t.Context(), new(scheduler.ArchivedJob), v, metricGroups{{
+		op := new(Monitor).operatorFacts(t.Context(), new(scheduler.ArchivedJob), v, nil, metricGroups{{
 			Scope:     metrics.ScopeOperator,
 			Variables: []*pb.MetricVariable{{Name: metrics.VarOperator, Value: v.Operators[0].ID.String()}},
 			Metrics:   []*pb.Metric{metrics.Gauge(name, 7), metrics.Gauge(name+"PerSecond", 2)},

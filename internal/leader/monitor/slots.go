@@ -34,15 +34,6 @@ type SlotSubtask struct {
 	order  int
 }
 
-// Labels returns the graph.Origin.Label of each operator.
-func Labels(g *graph.JobGraph) map[core.OperatorID]string {
-	labels := map[core.OperatorID]string{}
-	for _, o := range g.Lineage {
-		labels[o.ID] = o.Label
-	}
-	return labels
-}
-
 // placement says what a job runs in each of its slots.
 type placement struct {
 	name  string
@@ -52,7 +43,7 @@ type placement struct {
 func placementOf(j *scheduler.ArchivedJob, vertices []Vertex) placement {
 	p := placement{name: j.Name, slots: map[core.AllocationID]Slot{}}
 	g := cmp.Or(j.Graph, &graph.JobGraph{})
-	labels, heads := Labels(g), map[core.VertexID]string{}
+	labels, heads := labelsOf(g), map[core.VertexID]string{}
 	for _, v := range g.Vertices {
 		if len(v.Operators) > 0 {
 			heads[v.ID] = labels[v.Operators[0].ID]

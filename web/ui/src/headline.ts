@@ -29,7 +29,7 @@ function headline(chain: string[]): Headline {
   return { title: first.title, steps: [...new Set([first.role, ...rest.map((s) => s.word)])].filter(Boolean).join(" · ") };
 }
 
-// labeled calls the operators of a Go job as its program does. The first keeps its name too, which explain and logs use.
+// labeled calls the operators of a Go job as its program does. The first keeps its name too, which logs use.
 function labeled(chain: Operator[]): Headline {
   const [title, ...rest] = chain.map((o) => o.label ?? o.name);
   return { title: title!, steps: [chain[0]!.label ? chain[0]!.name : "", ...rest].join(" → ").trim() };
