@@ -382,10 +382,10 @@ func (d *round) leave(c *Claim, j *adaptation, n int) Decision {
 		if c.Enabled {
 			needs, _ = c.Bounds.Slots()
 		}
-		return Decision{Reason: fmt.Sprintf("it needs %s to leave the draining TaskManagers, and the others have %d "+
-			"for it: start a TaskManager", countSlots(needs), d.cluster.Jobs[c.Job].Held+d.free)}
+		return Decision{Reason: fmt.Sprintf("it needs %s to leave the draining TaskManagers, but can get %d on "+
+			"the other TaskManagers: start one more", countSlots(needs), d.cluster.Jobs[c.Job].Held+d.free)}
 	case n < c.Has:
-		v.Reason += fmt.Sprintf(", and the others have %d of the %d slots", n, c.Has)
+		v.Reason += fmt.Sprintf(", and the other TaskManagers have room for %d of the job's %d slots", n, c.Has)
 		if d.cluster.OnDemand { // a replacement is being started
 			at = j.drained.Add(c.Stabilization)
 		}

@@ -234,7 +234,7 @@ func (m *Move) Failed(now time.Time, err error) []Effect {
 	case Storing:
 		// Otherwise the job or this leader has ended, and the graph may have been stored nevertheless.
 		if kind := core.KindOf(err); kind != core.Fenced && kind != core.Unavailable && kind != core.Canceled {
-			m.takeOver(fmt.Errorf("the new graph was not stored: %w", err))
+			m.takeOver(fmt.Errorf("the change was not saved: %w", err))
 		}
 	case Closing, Discarding, Reverting:
 		m.takeOver(err)
