@@ -671,6 +671,25 @@ paths:
       responses:
         "200": {$ref: "#/components/responses/Done"}
         default: {$ref: "#/components/responses/Error"}
+  /services:
+    get:
+      operationId: listServices
+      summary: The inputs and the views of Go jobs, each with its job.
+      responses:
+        "200":
+          description: Both lists, sorted by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [inputs, views]
+                additionalProperties:
+                  type: array
+                  items:
+                    type: object
+                    required: [name, job, job-name]
+                    properties: {name: {type: string}, job: {type: string}, job-name: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
   /views:
     get:
       operationId: listViews

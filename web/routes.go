@@ -140,6 +140,7 @@ func (s *Server) routes() []route {
 		{get, "/topics", s.topics, anyRole},
 		{get, "/topics/:topic", s.topic, anyRole},
 		{remove, "/topics/:topic/subscribers/:subscriber", s.forgetSubscriber, Submitter},
+		{get, "/services", s.listServices, anyRole},
 		{get, "/views", s.listViews, anyRole},
 		{get, "/views/:view", s.readView, Querier},
 		{get, "/views/:view/location", s.serviceLocation(servicewire.View), Querier},

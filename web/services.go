@@ -43,27 +43,61 @@ func (s *Server) serviceEntries(ctx context.Context, prefix string) (map[string]
 	return values, err
 }
 
-func (s *Server) listViews(ctx context.Context, _ *query) (any, error) {
-	names := []string{}
+// listedService is a view or an input in GET /services.
+type listedService struct {
+	Name string `json:"name"`
+	servicewire.Owner
+}
+
+// servicesOf lists the views or the inputs, sorted by name.
+func (s *Server) servicesOf(ctx context.Context, kind servicewire.Kind) ([]listedService, error) {
+	all := []listedService{}
 	if s.cfg.Embedded != nil {
+		jobs, err := s.summaries(ctx)
+		if err != nil || len(jobs) == 0 {
+			return all, err
+		}
 		for _, name := range s.cfg.Embedded.Names() {
-			if name.Kind == servicewire.View {
-				names = append(names, name.Text)
+			if name.Kind == kind {
+				all = append(all, listedService{name.Text, servicewire.Owner{Job: jobs[0].ID, JobName: jobs[0].Name}})
 			}
 		}
 	} else {
-		entries, err := s.serviceEntries(ctx, servicewire.Name{Kind: servicewire.View}.Entry())
+		entries, err := s.serviceEntries(ctx, servicewire.Name{Kind: kind}.Entry())
 		if err != nil {
 			return nil, err
 		}
-		for name := range entries {
-			if !strings.Contains(name, "/") {
-				names = append(names, name)
+		for name, value := range entries {
+			if strings.Contains(name, "/") { // This is the entry of a subtask.
+				continue
 			}
+			listed := listedService{Name: name}
+			if err := json.Unmarshal(value, &listed.Owner); err != nil {
+				return nil, core.E("read the owner of "+string(kind), core.Internal, name, err)
+			}
+			all = append(all, listed)
 		}
 	}
-	slices.Sort(names)
-	return rest.Views{Views: names}, nil
+	slices.SortFunc(all, func(a, b listedService) int { return cmp.Compare(a.Name, b.Name) })
+	return all, nil
+}
+
+func (s *Server) listServices(ctx context.Context, _ *query) (any, error) {
+	inputs, err := s.servicesOf(ctx, servicewire.Input)
+	if err != nil {
+		return nil, err
+	}
+	views, err := s.servicesOf(ctx, servicewire.View)
+	return map[string][]listedService{"inputs": inputs, "views": views}, err
+}
+
+func (s *Server) listViews(ctx context.Context, _ *query) (any, error) {
+	views, err := s.servicesOf(ctx, servicewire.View)
+	names := []string{}
+	for _, v := range views {
+		names = append(names, v.Name)
+	}
+	return rest.Views{Views: names}, err
 }
 
 // locate finds a view or an input. Its tasks register it, so it counts as absent only if all tasks were running before.

@@ -157,6 +157,9 @@ func TestUpgradeMigratesValuesAndTellsOldClients(t *testing.T) {
 	} {
 		wantText(t, request(g.Dashboard(), "GET", "/views"+query, ""), want)
 	}
+	listed := request(g.Dashboard(), "GET", "/services", "")
+	wantText(t, listed, `{"inputs":[{"name":"orders","job":"`)
+	wantText(t, listed, `"job-name":"shop"}],"views":[{"name":"added",`)
 }
 
 // Each call moves money between accounts, so every consistent state adds up to 0. The job fails now and then.

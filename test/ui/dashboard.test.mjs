@@ -1037,6 +1037,12 @@ test("topics: the jobs that they join, as one graph, and who reads how far behin
     await shows(page, page.locator(".tile"), "420 records");
     await shows(page, row(page, "Card"), "as older (unknown)");
   }, { answers: { topics: () => ({ topics: [orders] }), "topics/shop.orders": () => orders } });
+  const owner = { job: running, "job-name": "<b>board</b>" };
+  await visit("topic-services", "topics", async (page) => {
+    await page.getByRole("link", { name: "Input bids" }).waitFor();
+    await page.getByRole("link", { name: "View spent" }).waitFor();
+    await shows(page, row(page, "spent"), "<b>board</b>");
+  }, { answers: { topics: () => ({ topics: [] }), services: () => ({ inputs: [{ name: "bids", ...owner }], views: [{ name: "spent", ...owner }] }) } });
   await Promise.all(jobs.map((id) => cluster.cli("cancel", "-m", cluster.url, id)));
   await Promise.all(jobs.map((id) => cluster.inState(id, "CANCELED")));
 });

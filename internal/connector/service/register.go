@@ -13,12 +13,6 @@ import (
 	"github.com/flink-go/flink-go/internal/transport/servicewire"
 )
 
-// owner is the registry entry of a name. The Dispatcher deletes it with its job, as it does a topic.
-type owner struct {
-	Job     core.JobID `json:"job"`
-	JobName string     `json:"job-name"`
-}
-
 // register claims a name for the job, and stores the entry of a subtask below it.
 func register(ctx context.Context, op *operator.Context, name servicewire.Name, r *servicewire.Registration) error {
 	for {
@@ -35,13 +29,13 @@ func registerStep(
 	ctx context.Context, op *operator.Context, name servicewire.Name, r *servicewire.Registration,
 ) (done bool, _ error) {
 	registry := op.Pipelines.Registry
-	var holder owner
+	var holder servicewire.Owner
 	claim, err := readEntry(ctx, registry, name.Entry(), &holder)
 	switch {
 	case err != nil:
 		return false, err
 	case claim.Revision == 0:
-		return false, putEntry(ctx, registry, claim, owner{op.Job, op.JobName})
+		return false, putEntry(ctx, registry, claim, servicewire.Owner{Job: op.Job, JobName: op.JobName})
 	case holder.Job != op.Job:
 		return false, stream.Permanent(fmt.Errorf(
 			"job %q (%s) has that name: choose another, or upgrade or stop that job", holder.JobName, holder.Job))

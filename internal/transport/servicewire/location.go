@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/flink-go/flink-go/core"
 )
 
 // Kind is View or Input.
@@ -47,6 +49,12 @@ func (n Name) Entry() string { return string(n.Kind) + separator + n.Text }
 // IsEntry tells such a name from that of a topic.
 func IsEntry(entry string) bool {
 	return strings.HasPrefix(entry, string(View)+separator) || strings.HasPrefix(entry, string(Input)+separator)
+}
+
+// Owner is the registry entry of a name. The Dispatcher deletes it with its job, as it does a topic.
+type Owner struct {
+	Job     core.JobID `json:"job"`
+	JobName string     `json:"job-name"`
 }
 
 // Format is the version of a Registration and of a Location.

@@ -1,4 +1,4 @@
-// Topics of pipelines, with the jobs that publish and read them: all jobs that belong together, as one drawing.
+// Topics of pipelines, inputs and views, with the jobs that they connect: all jobs that belong together, as one drawing.
 import { usePoll, type JobHealth, type Subscriber, type Topic } from "./api";
 import { Drawing, type Way } from "./drawing";
 import { count, counted, cut, sentence } from "./format";
@@ -8,22 +8,38 @@ import { Health, Problem, Tile } from "./parts";
 const width = 220;
 const height = 58;
 
+// Service is an input or a view of a Go job.
+interface Service {
+  kind: "Input" | "View";
+  name: string;
+  job: string;
+  "job-name": string;
+}
+
 export function TopicsPage({ name }: { name: string }) {
   const seen = usePoll<{ topics: Topic[] }>("/topics", 2000);
   const jobs = usePoll<{ jobs: { jid: string; name: string; state: string }[] }>("/jobs/overview", 3000);
   const health = new Map(usePoll<{ jobs: JobHealth[] }>("/jobs/health", 3000).value?.jobs.map((h) => [h.jid, h]));
   const topics = seen.value?.topics ?? [];
+  const listed = usePoll<Record<"inputs" | "views", Omit<Service, "kind">[]>>("/services", 3000);
+  const services: Service[] = [
+    ...(listed.value?.inputs ?? []).map((s) => ({ ...s, kind: "Input" as const })),
+    ...(listed.value?.views ?? []).map((s) => ({ ...s, kind: "View" as const })),
+  ];
+  const total = topics.length + services.length;
   const drawn = topics.length > most ? beside(topics, name) : topics;
+  const drawnServices = total > most ? [] : services;
   return (
     <>
       <h1>Topics</h1>
-      <Problem of={seen.error} />
-      {seen.value && topics.length === 0 && <p class="empty">No job publishes or reads a topic. Connect jobs with <code>netty.Sink</code> and <code>netty.Source</code>.</p>}
-      {topics.length > 0 && <Summary topics={topics} health={health} />}
+      <Problem of={seen.error ?? listed.error} />
+      {seen.value && listed.value && total === 0 && <p class="empty">No job publishes or reads a topic. Connect jobs with <code>netty.Sink</code> and <code>netty.Source</code>. Inputs and views appear here too.</p>}
+      {total > 0 && <Summary topics={topics} services={services} health={health} />}
       {topics.length > drawn.length && <p class="soft">There are too many topics for one picture: it shows one that is chosen below, and the jobs and topics beside it.</p>}
-      {drawn.length > 0 && <Joined topics={drawn} selected={name} health={health} states={new Map((jobs.value?.jobs ?? []).map((j) => [j.jid, j.state]))} />}
+      {drawn.length + drawnServices.length > 0 && <Joined topics={drawn} services={drawnServices} selected={name} health={health} states={new Map((jobs.value?.jobs ?? []).map((j) => [j.jid, j.state]))} />}
       {topics.length > 0 && <Table topics={topics} selected={name} />}
       {name && <Details key={name} name={name} />}
+      {services.length > 0 && <Services all={services} health={health} />}
     </>
   );
 }
@@ -40,11 +56,12 @@ const jobName = (s: Subscriber) => s["job-name"] || s.job.slice(0, 8);
 const mostNotices = 5;
 
 // Summary has the state of all pipelines, and says what needs attention.
-function Summary({ topics, health }: { topics: Topic[]; health: Healths }) {
+function Summary({ topics, services, health }: { topics: Topic[]; services: Service[]; health: Healths }) {
   const all = topics.flatMap((t) => t.subscribers.map((s) => ({ t, s })));
   const names = new Map([
     ...topics.flatMap((t) => (t.job ? [[t.job, t["job-name"]] as const] : [])),
     ...all.map(({ s }) => [s.job, jobName(s)] as const),
+    ...services.map((s) => [s.job, s["job-name"]] as const),
   ]);
   const healths = [...names.keys()].flatMap((id) => health.get(id) ?? []);
   const lags = all.filter(({ s }) => s.name).map(({ s }) => s.lag);
@@ -80,8 +97,8 @@ function beside(topics: Topic[], name: string): Topic[] {
   return topics.filter((t) => jobs(t).some((j) => j && near.has(j))).slice(0, most);
 }
 
-// Joined draws jobs as boxes and topics as round ones between them.
-function Joined({ topics, selected, health, states }: { topics: Topic[]; selected: string; health: Healths; states: Map<string, string> }) {
+// Joined draws jobs as boxes, and topics, inputs and views as round ones between them.
+function Joined({ topics, services, selected, health, states }: { topics: Topic[]; services: Service[]; selected: string; health: Healths; states: Map<string, string> }) {
   const names = new Map<string, string>();
   const ways: Way[] = [];
   for (const t of topics) {
@@ -96,31 +113,36 @@ function Joined({ topics, selected, health, states }: { topics: Topic[]; selecte
       ways.push({ from: "topic " + t.name, to: s.job, above: s.connected ? `lag ${count(s.lag)}` : broken ? "not connected" : "not known yet", below: lacks ? `lacks ${counted(lacks, "field")}` : "", kind: broken || lacks ? "broken" : undefined });
     }
   }
-  const nodes = [...[...names.keys()].map((id) => ({ id, width, height })), ...topics.map((t) => ({ id: "topic " + t.name, width, height }))];
-  const boxes = new Map<string, { title: string; about: string; href: string }>([
-    ...[...names].map(([id, name]) => [id, { title: name || id.slice(0, 8), about: states.get(id) ?? "no longer known", href: "#/jobs/" + id }] as const),
-    ...topics.map((t) => ["topic " + t.name, { title: t.name, about: t.job ? `${t.registered} of ${counted(t.parallelism, "subtask")} publishing` : "no publisher", href: "#/topics/" + encodeURIComponent(t.name) }] as const),
+  for (const s of services) {
+    names.set(s.job, s["job-name"]);
+    const id = s.kind + s.name;
+    ways.push({ ...(s.kind === "Input" ? { from: id, to: s.job } : { from: s.job, to: id }), above: "", below: "" });
+  }
+  const boxes = new Map<string, { kind: string; title: string; about: string; href: string }>([
+    ...[...names].map(([id, name]) => [id, { kind: "Job", title: name || id.slice(0, 8), about: states.get(id) ?? "no longer known", href: "#/jobs/" + id }] as const),
+    ...topics.map((t) => ["topic " + t.name, { kind: "Topic", title: t.name, about: t.job ? `${t.registered} of ${counted(t.parallelism, "subtask")} publishing` : "no publisher", href: "#/topics/" + encodeURIComponent(t.name) }] as const),
+    ...services.map((s) => [s.kind + s.name, { kind: s.kind, title: s.name, about: s.kind.toLowerCase(), href: "#/jobs/" + s.job }] as const),
   ]);
   return (
     <Drawing
       label="Jobs and topics"
       selected={selected}
-      nodes={nodes}
+      nodes={[...boxes.keys()].map((id) => ({ id, width, height }))}
       ways={ways}
-      legend={<p class="legend">Boxes are jobs, and round ones topics. Lag is in records. A dashed line is not connected, or lacks a field.</p>}
+      legend={<p class="legend">Boxes are jobs, and round ones topics, inputs or views. Lag is in records. A dashed line is not connected, or lacks a field.</p>}
       node={(id) => {
         const box = boxes.get(id)!;
-        const isTopic = id.startsWith("topic ");
+        const round = box.kind !== "Job";
         const of = health.get(id);
         return (
-          <a class="node" href={box.href} aria-current={isTopic && id === "topic " + selected ? "true" : undefined} aria-label={`${isTopic ? "Topic" : "Job"} ${box.title}, ${box.about}`}>
+          <a class="node" href={box.href} aria-current={id === "topic " + selected ? "true" : undefined} aria-label={`${box.kind} ${box.title}, ${box.about}`}>
             <title>{box.title}</title>
-            <rect class={isTopic ? "frame topic" : ailing(of) ? "frame stale" : "frame"} width={width} height={height} rx={isTopic ? height / 2 : 8} />
+            <rect class={round ? "frame topic" : ailing(of) ? "frame stale" : "frame"} width={width} height={height} rx={round ? height / 2 : 8} />
             <svg width={width - 12} height={height}>
-              <text x={isTopic ? 24 : 12} y={25} font-weight="600">
+              <text x={round ? 24 : 12} y={25} font-weight="600">
                 {cut(box.title, 26)}
               </text>
-              <text class="soft" x={isTopic ? 24 : 12} y={43}>
+              <text class="soft" x={round ? 24 : 12} y={43}>
                 {box.about}
                 {of && <> · <tspan class={"state health-" + of.health}>{of.health}</tspan></>}
               </text>
@@ -172,6 +194,31 @@ function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
         </tbody>
       </table>
     </div>
+  );
+}
+
+function Services({ all, health }: { all: Service[]; health: Healths }) {
+  return (
+    <section>
+      <h2>Inputs and views</h2>
+      <div class="scroll">
+        <table>
+          <thead>
+            <tr><th>Name</th><th>Kind</th><th>Job</th><th>Job health</th></tr>
+          </thead>
+          <tbody>
+            {all.map((s) => (
+              <tr key={s.kind + s.name}>
+                <td class="wrap">{s.name}</td>
+                <td>{s.kind}</td>
+                <td class="wrap"><a href={"#/jobs/" + s.job}>{s["job-name"]}</a></td>
+                <td><Health of={health.get(s.job)?.health ?? "unknown"} /></td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </section>
   );
 }
 
