@@ -28,6 +28,21 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+// The manual has all that a user needs. Only the methods of the benchmarks may refer to the implementation.
+func TestManualNeedsNoDesignPage(t *testing.T) {
+	for _, p := range readPages(t) {
+		forUsers := path.Dir(p.path) == "docs" || p.path == "README.md" || p.path == "CHANGELOG.md"
+		if !forUsers || p.path == "docs/benchmarks.md" {
+			continue
+		}
+		for i, line := range p.prose {
+			if strings.Contains(line, "](design/") || strings.Contains(line, "](docs/design/") {
+				t.Errorf("%s:%d links to a design page: state the fact in the manual", p.path, i+1)
+			}
+		}
+	}
+}
+
 // Comments, help texts and error messages refer to pages too.
 func TestPagesNamedInCode(t *testing.T) {
 	eachFile(t, ".go", func(file, text string) {
