@@ -23,7 +23,7 @@ func newApplication(a *app) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:     "application [options]",
-		Short:   "Show whether an application cluster runs its manifest",
+		Short:   "Show whether an application cluster runs the job that its configuration names",
 		Long:    "Exits with 1 if the job or its upgrade has failed.",
 		Example: "  flink-go application --wait 5m",
 		Args:    cobra.NoArgs,

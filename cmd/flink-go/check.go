@@ -85,7 +85,7 @@ For a pipeline.yaml, which needs no --from, it shows which tables go where, and 
 	fl.SetInterspersed(false)
 	fl.StringVar(&from, "from", "", "path of a savepoint or checkpoint, or a job")
 	fl.BoolVarP(&f.allowNonRestored, "allowNonRestoredState", "n", false,
-		"allow dropping state and the fields that subscribers read, and new SQL state to start empty")
+		"allow the change even if it drops state, removes a field that a subscriber reads, or starts SQL state empty")
 	fl.BoolVar(&how.refill, "refill", false, "say what upgrade --refill would do")
 	fl.BoolVar(&how.asJSON, "json", false, "print JSON")
 	fl.BoolVar(&how.verify, "verify", true, "verify the checksums of all state files of a savepoint")

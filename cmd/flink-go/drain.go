@@ -42,7 +42,7 @@ func newDrain(a *app) *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "drain [options] <taskmanager>",
-		Short: "Move the jobs off a TaskManager, and keep others away",
+		Short: "Move the jobs off a TaskManager, and give it no new ones",
 		Long: `Each job first gets slots elsewhere, and then moves at a checkpoint. The command waits until the
 TaskManager is empty, and prints why a job stays. Name it by its ID, a unique prefix of that, or its host.`,
 		Example: "  flink-go list --taskmanagers\n  flink-go drain --timeout 5m node-3\n  flink-go drain --undo node-3",

@@ -65,7 +65,8 @@ func (a *app) refounding(use, short, example string, open openSource) *cobra.Com
 		},
 	}
 	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "only print how each job would continue")
-	c.Flags().BoolVar(&o.Force, "force", false, "replace a registry that has jobs, or accept a foreign backup")
+	c.Flags().BoolVar(&o.Force, "force", false,
+		"replace a registry that has jobs, or accept a backup that is another cluster's or lacks the expected encryption")
 	c.Flags().BoolVar(&o.Skip, "skip-jobs", false, "leave out the jobs that cannot continue")
 	c.Flags().BoolVar(&o.Rerun, "rerun-jobs", false, "keep jobs without periodic checkpoints, which may have ended")
 	return c

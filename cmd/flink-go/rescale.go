@@ -53,8 +53,9 @@ adaptive scheduler and the autoscaler stay within the bounds.`,
 		"new parallelism of the vertex, or of operators that set none")
 	c.Flags().StringVar(&vertex, "vertex", "",
 		"change only this vertex: the UID or function of one of its operators, its ID, or a part of its name")
-	c.Flags().StringVar(&lower, "lower-bound", "", "least parallelism")
-	c.Flags().StringVar(&upper, "upper-bound", "", "most parallelism, and the new one unless -p is given")
+	c.Flags().StringVar(&lower, "lower-bound", "",
+		"lowest parallelism that the autoscaler or adaptive scheduler may choose")
+	c.Flags().StringVar(&upper, "upper-bound", "", "highest parallelism; without -p, also the new parallelism")
 	c.Flags().BoolVar(&detached, "detached", false, "do not wait")
 	a.tells(c)
 	return c

@@ -88,7 +88,7 @@ func (f *runFlags) addRestore(fl *pflag.FlagSet) {
 	fl.BoolVarP(&f.allowNonRestored, "allowNonRestoredState", "n", false,
 		"drop state that the program no longer has, and fields that the subscribers of its topics read")
 	fl.StringVar(&f.claimMode, "claimMode", "",
-		"no_claim (default) never deletes the savepoint; claim lets the job delete it once it is subsumed")
+		"no_claim (default) never deletes the savepoint; claim lets the job delete it once it has a newer checkpoint")
 	fl.StringVar(&f.claimMode, "restoreMode", "", "older name of --claimMode")
 	_ = fl.MarkHidden("restoreMode") // it exists
 	fl.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {

@@ -74,7 +74,7 @@ Configured Raft peers, or a JobManager address other than localhost, count as -m
 	fl.BoolVar(&f.asJSON, "json", false, `print each row as a line such as {"op":"+I","row":["1.50",null]}`)
 	fl.StringVarP(&f.parallelism, "parallelism", "p", "", "default parallelism of operators")
 	fl.StringArrayVar(&f.env, "env", nil, "forward the environment variable `NAME[=value]` to workers; repeatable")
-	fl.BoolVarP(&f.detached, "detached", "d", false, "on a cluster, continue when an INSERT is submitted")
+	fl.BoolVarP(&f.detached, "detached", "d", false, "on a cluster, do not wait for an INSERT to finish")
 	f.addRestore(fl)
 	c.AddCommand(newSQLApply(a))
 	return c

@@ -36,7 +36,8 @@ func TestChangesSurviveLeaderAndJob(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			synctest.Wait()
-			if c, _ := x.onlyChange(g.ID); c.Kind != changes.Grow || c.Step != "checking that the new tasks work" || c.Vertices[0].To != 4 {
+			c, _ := x.onlyChange(g.ID)
+			if c.Kind != changes.Grow || c.Step != "checking that the new tasks work" || c.Vertices[0].To != 4 {
 				t.Errorf("in progress: %+v", c)
 			}
 			if passed {
