@@ -26,6 +26,8 @@ const (
 
 // Plan is a job while it is built.
 type Plan struct {
+	// Generated says that a SQL script has made all operators. Their UIDs mean nothing to a user, and are no labels.
+	Generated bool
 	// Resumes says that the job is embedded, and continues from its checkpoints each time that its program starts.
 	Resumes bool
 	// StoredTable, unless it is nil, returns what the SQL catalog of the cluster has under a name, or "".
@@ -119,7 +121,9 @@ func (p *Plan) StreamGraph() (*graph.StreamGraph, error) {
 		n.complete(sorted[i])
 		n.describe()
 		n.warnOfVariables()
-		n.Label = n.label()
+		if !p.Generated {
+			n.Label = n.label()
+		}
 		n.FixedParallelism = n.only > 0
 		sg.Nodes = append(sg.Nodes, &n.StreamNode)
 		if n.only > 0 && n.Parallelism != n.only {

@@ -8,14 +8,10 @@ import (
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
-	"github.com/flink-go/flink-go/internal/control/sqljob"
 )
 
-// labelsOf returns the graph.Origin.Label of each operator. A SQL job has none, because its UIDs are generated.
+// labelsOf returns the graph.Origin.Label of each operator.
 func labelsOf(g *graph.JobGraph) map[core.OperatorID]string {
-	if g == nil || len(g.Program.Args) > 0 && g.Program.Args[0] == sqljob.Verb {
-		return nil
-	}
 	labels := map[core.OperatorID]string{}
 	for _, o := range g.Lineage {
 		labels[o.ID] = o.Label

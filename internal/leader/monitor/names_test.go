@@ -5,7 +5,6 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
-	"github.com/flink-go/flink-go/internal/control/sqljob"
 )
 
 func TestVertexTitles(t *testing.T) {
@@ -25,10 +24,6 @@ func TestVertexTitles(t *testing.T) {
 		got := VertexTitles(Operators(g))[v.ID]
 		if got != want {
 			t.Errorf("%q: got %q, want %q", labels, got, want)
-		}
-		g.Program.Args = []string{sqljob.Verb, "script"}
-		if len(VertexTitles(Operators(g))) > 0 {
-			t.Errorf("%q: a SQL job is named by its generated UIDs", labels)
 		}
 	}
 }

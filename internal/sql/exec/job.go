@@ -90,7 +90,10 @@ func Explain(job *graph.JobConfig, s Settings, outputs []physical.Output) (strin
 }
 
 // Build adds the operators of a job to env.
-func Build(env *stream.Env, s Settings, outputs []physical.Output) { new(Job).Write(env, s, outputs) }
+func Build(env *stream.Env, s Settings, outputs []physical.Output) {
+	(*plan.Plan)(env).Generated = true
+	new(Job).Write(env, s, outputs)
+}
 
 // Job adds several statements to one stream.Env, with distinct UIDs. Its zero value is ready for use.
 type Job struct{ uids identity.UIDs }

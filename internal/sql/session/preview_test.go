@@ -28,6 +28,9 @@ func TestTapsShowColumns(t *testing.T) {
 		if n.Preview == nil && n.Kind != graph.Sink {
 			t.Errorf("a tap of %s would show no columns", n.Name)
 		}
+		if n.Label != "" {
+			t.Errorf("%s would be shown under its generated UID %q", n.Name, n.Label)
+		}
 	}
 	last := g.Nodes[slices.IndexFunc(g.Nodes, func(n *graph.StreamNode) bool { return n.Kind == graph.Sink })].Inputs[0].Source
 	b := &vector.Batch{
