@@ -1,5 +1,5 @@
 // Topics of pipelines, inputs and views, with the jobs that they connect: all jobs that belong together, as one drawing.
-import { usePoll, type JobHealth, type Subscriber, type Topic } from "./api";
+import { Refused, usePoll, type JobHealth, type Subscriber, type Topic } from "./api";
 import { Drawing, type Way } from "./drawing";
 import { count, counted, cut, sentence } from "./format";
 import { urgency } from "./jobs";
@@ -26,13 +26,15 @@ export function TopicsPage({ name }: { name: string }) {
     ...(listed.value?.inputs ?? []).map((s) => ({ ...s, kind: "Input" as const })),
     ...(listed.value?.views ?? []).map((s) => ({ ...s, kind: "View" as const })),
   ];
+  // An embedded job has no registry of topics, which is no problem for its inputs and views.
+  const embedded = services.length > 0 && seen.error instanceof Refused && seen.error.status === 404;
   const total = topics.length + services.length;
   const drawn = topics.length > most ? beside(topics, name) : topics;
   const drawnServices = total > most ? [] : services;
   return (
     <>
       <h1>Topics</h1>
-      <Problem of={seen.error ?? listed.error} />
+      <Problem of={listed.error ?? (embedded ? undefined : seen.error)} />
       {seen.value && listed.value && total === 0 && <p class="empty">No job publishes or reads a topic. Connect jobs with <code>netty.Sink</code> and <code>netty.Source</code>. Inputs and views appear here too.</p>}
       {total > 0 && <Summary topics={topics} services={services} health={health} />}
       {topics.length > drawn.length && <p class="soft">There are too many topics for one picture: it shows one that is chosen below, and the jobs and topics beside it.</p>}
