@@ -9,7 +9,7 @@ import (
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
-// Message goes between a task and its JobMaster. One field is set, or none by a later release.
+// Message goes between a task and its JobMaster. It is of one kind, or of none if a later release sends it.
 type Message struct {
 	// From a task.
 	Status *Status `json:"status,omitempty"`
@@ -22,6 +22,8 @@ type Message struct {
 	// Demand says that a reader or a table waits for a matching epoch. It goes from a sink to the JobMaster, from there
 	// to the job's subscribers, and so on upstream.
 	Demand bool `json:"demand,omitempty"`
+	// ByReader accompanies the Demand of a reader. Unlike a table, that has no use for new marks with the same stamp.
+	ByReader bool `json:"byReader,omitempty"`
 	// Choice is proposed by the sources of snapshots. The JobMaster answers each as its Chooser says.
 	Choice *string `json:"choice,omitempty"`
 	// Flush is the request of a sink, or the answer to it.

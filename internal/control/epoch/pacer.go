@@ -65,6 +65,7 @@ type Pacer struct {
 	blockedAt   time.Time // zero unless the inputs disagree
 	demandedAt  time.Time
 	forwardedAt time.Time
+	awakeUntil  time.Time // the end of the latest demand that was not a reader's
 }
 
 // NewPacer returns one for a job with a checkpoint interval.
@@ -86,6 +87,9 @@ func (p *Pacer) Handle(now time.Time, from Task, m *Message) {
 		p.holds[from] = m.Hold
 	case m.Demand:
 		p.demandedAt = now
+		if !m.ByReader {
+			p.awakeUntil = now.Add(demandLease)
+		}
 	}
 }
 
@@ -96,6 +100,13 @@ func (p *Pacer) Forget(ended func(Task) bool) {
 }
 
 func (p *Pacer) demanded() bool { return p.now.Sub(p.demandedAt) < demandLease }
+
+// keptAwake reports whether a demand calls for a checkpoint even if nothing has changed. A reader's does so only once
+// in a while, in case the sink has missed the last mark. The tables that have caught up would otherwise take the
+// processors from those that the reader waits for.
+func (p *Pacer) keptAwake() bool {
+	return p.now.Before(p.awakeUntil) || p.demanded() && (p.logs > 0 || p.demandedAt.Sub(p.began) >= demandLease)
+}
 
 func (p *Pacer) period() Tick {
 	period := p.own
@@ -117,7 +128,7 @@ func (p *Pacer) Plan(now time.Time, hurry, unchanged bool) (out []Delivery) {
 	if s := p.step; s != nil && (!s.follow(inputs) || s.done && s.holds != len(p.holds)) {
 		p.step = nil
 	}
-	p.quiet = unchanged && p.whole && p.step == nil && len(p.holds) == 0 && !p.demanded() &&
+	p.quiet = unchanged && p.whole && p.step == nil && len(p.holds) == 0 && !p.keptAwake() &&
 		!slices.ContainsFunc(inputs, func(in input) bool { return in.hasNews() })
 	if p.quiet {
 		p.blockedAt, p.lingerUntil = time.Time{}, time.Time{}
@@ -263,7 +274,7 @@ func (p *Pacer) noteBlocked(blocked bool) {
 	case p.blockedAt.IsZero():
 		p.blockedAt = p.now
 	case p.now.Sub(p.blockedAt) >= demandAfter:
-		p.blockedAt, p.demandedAt = p.now, p.now
+		p.blockedAt, p.demandedAt, p.awakeUntil = p.now, p.now, p.now.Add(demandLease)
 	}
 }
 

@@ -123,7 +123,7 @@ func (b *bank) await(demand bool, tables ...*table) time.Duration {
 		}
 		for _, t := range tables {
 			if demand && b.now.Sub(began)%time.Second == 0 {
-				t.handle(epoch.Task{}, epoch.Message{Demand: true})
+				t.handle(epoch.Task{}, epoch.Message{Demand: true, ByReader: true})
 			}
 		}
 	}
@@ -233,6 +233,23 @@ func TestIdleGraphsTakeNoCheckpointsAndWakeUp(t *testing.T) {
 			}
 			b.await(false, b.tables...)
 		})
+	}
+}
+
+// A query of many tables makes its demands of all, while it waits for the slowest.
+func TestAWaitingReaderLetsTablesRestThatHaveCaughtUp(t *testing.T) {
+	b := newBank(t, 1)
+	b.paused = true
+	root := b.create(time.Second, relation{0, 0})
+	fast, slow := b.create(time.Second, root), b.create(time.Second, root)
+	b.run(30 * time.Second)
+	slow.stop(8 * time.Second)
+	before := fast.checkpoint
+	b.await(true, fast, slow)
+	b.run(20 * time.Second)
+	taken := fast.checkpoint - before
+	if taken > 3 {
+		t.Errorf("one change has cost %d checkpoints", taken)
 	}
 }
 

@@ -93,6 +93,6 @@ func (s *session) recall(ctx context.Context, age time.Duration) (latest int64, 
 
 func (t *Table) demandEpochs() {
 	if t.Port != nil && t.awaitsMarks {
-		t.Port.Send(epochs.Message{Demand: true})
+		t.Port.Send(epochs.Message{Demand: true, ByReader: true})
 	}
 }
