@@ -110,20 +110,29 @@ func (t *GCTuner) suspend() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	heap := readHeap()
+	enough := heap.allocated-t.last.allocated >= suspendedRoom
 	switch {
 	case t.stopped || !t.resting || heap.live >= largeHeap:
 	case !t.off:
 		t.off = true
 		debug.SetGCPercent(-1)
-	case heap.allocated-t.last.allocated >= suspendedRoom:
+		if enough { // The work that has left this garbage is over, so it does not end the rest.
+			t.dirty, t.last.allocated = true, heap.allocated
+		}
+	case enough || t.dirty:
+		t.dirty = false
 		debug.FreeOSMemory()
 	}
 }
 
-// resume ends what suspend has begun.
+// resume ends what suspend has begun. The headroom lets a little work, such as a checkpoint, pass without a GC cycle,
+// which would cost more than that work.
 func (t *GCTuner) resume() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.off {
+		t.percent = gcPercent(t.room/4, t.last.live, t.last.scan)
+	}
 	t.turnOn()
 }
 

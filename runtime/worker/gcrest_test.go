@@ -105,6 +105,39 @@ func TestASuspendedCollectorStillBoundsTheGarbage(t *testing.T) {
 	}
 }
 
+func TestALittleWorkBetweenRestsCostsOneCycle(t *testing.T) {
+	garbage = nil
+	runtime.GC()
+	tuner := startGCTuner(0, new(scriptedCPU), false)
+	defer tuner.Stop()
+	cycles := func() uint64 {
+		sample := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}}
+		metrics.Read(sample)
+		return sample[0].Value.Uint64()
+	}
+	tuner.quiet.Stop()
+	began := time.Now()
+	tuner.restIfQuiet()
+	for seen := false; !seen; runtime.Gosched() { // A late cleanup of that cycle would take the work for its cause.
+		tuner.mu.Lock()
+		seen = tuner.cycle.at.After(began)
+		tuner.mu.Unlock()
+	}
+	tuner.suspend()
+	before := cycles()
+	tuner.resume()
+	for range 48 {
+		garbage = make([]byte, 64<<10)
+	}
+	for i, want := range []uint64{0, 1, 1} {
+		tuner.suspend()
+		got := cycles() - before
+		if got != want {
+			t.Fatalf("%d cycles at heartbeat %d, want %d", got, i, want)
+		}
+	}
+}
+
 func TestARestHasNoBusyHeadroom(t *testing.T) {
 	for live, want := range map[uint64]uint64{8 << 20: restRoom, 40 << 20: DefaultGCRoom} {
 		if got := uint64(restPercent(DefaultGCRoom, heapState{live: live})) * live / 100; got != want {

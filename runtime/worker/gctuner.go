@@ -52,6 +52,7 @@ type GCTuner struct {
 	quiet   *time.Timer // is stopped while resting
 	resting bool        // the garbage has been returned, and little was allocated since
 	off     bool        // see suspend
+	dirty   bool        // suspend has yet to collect what the tasks have left
 	last    heapState   // when quiet was set; while resting, after the last cycle
 	trimmed uint64      // cumulative bytes allocated when the last rest began
 }
