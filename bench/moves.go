@@ -76,7 +76,11 @@ func movesRun(ctx context.Context, s settings, c bcase, engineName string) ([]li
 	if c.variant == movesLargeDisk {
 		keys = s.largeKeys
 	}
-	if sp.conf = noWaits; engineName == flink {
+	sp.conf = noWaits
+	if s.onDisk { // Each poll fetches the whole history, which would burden the longer run more.
+		sp.conf += "web.checkpoints.history: 2\n"
+	}
+	if engineName == flink {
 		start = startFlink
 	}
 	cl, err := start(ctx, s, sp)
@@ -108,12 +112,12 @@ func movesRun(ctx context.Context, s settings, c bcase, engineName string) ([]li
 		round = m.killed
 	}
 	busy, begin, tree := measure.Machine(), time.Now(), measure.Watch(os.Getpid())
+	tree.End() // Only its CPU time is needed, and sampling the memory would compete with the moves.
 	before := tree.CPU()
 	for i := 0; err == nil && i < s.moves; i++ {
 		err = round(ctx)
 	}
 	other := measure.Others(busy, tree.CPU()-before) / time.Since(begin).Seconds()
-	tree.End()
 	if err != nil {
 		return nil, err
 	}
@@ -324,7 +328,7 @@ func moveGaps(w io.Writer, all []line) {
 			}
 			for _, small := range []string{movesPlanned, movesSmallDisk} {
 				if ours := other(name, engine, small); ours > 0 && l.Variant == movesLargeDisk {
-					compared += fmt.Sprintf("%.2fx that of %q (at most 3)  ", median(g.Silent)/ours, small)
+					compared += fmt.Sprintf("%.2fx that of %q (at most 4)  ", median(g.Silent)/ours, small)
 				}
 			}
 			_, _ = fmt.Fprintf(tw, "%s%s\t%s\t%s\t%.0f\t%.0f\t%v\t%.0f\t%s\n", header, name, l.Variant, l.Engine,

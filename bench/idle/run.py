@@ -61,6 +61,10 @@ def usage(pids: list[int]) -> dict[int, tuple[float, int]]:
     return used
 
 
+def cpu_time(cluster: local.Cluster) -> float:
+    return sum(seconds for seconds, _ in usage(cluster.daemons).values())
+
+
 def role(pid: int) -> str:
     if "FLINKGO_WORKER=" in Path(f"/proc/{pid}/environ").read_text():
         return "worker"
@@ -106,7 +110,20 @@ def tables() -> None:
             cluster.cli("sql", "-e", statement)
             return time.monotonic() - began
 
-        rows, costs = 200, []
+        def change(count: int, rows: int) -> tuple[float, float]:
+            """Adds the last of some rows, and reads each table until it has that. Returns the cluster's CPU time until
+            then, and until it has settled."""
+            before, began = cpu_time(cluster), time.monotonic()
+            add_file(work / "files", f"{rows - 1},1\n")
+            check(count, rows)
+            read, seconds = cpu_time(cluster) - before, time.monotonic() - began
+            time.sleep(args.settle)
+            settled = cpu_time(cluster) - before
+            print(f"One change through {count} tables, and a read of each: {read:.2f} s of CPU time in "
+                  f"{seconds:.1f} s, and {settled:.2f} s with the next {args.settle:g} s", flush=True)
+            return read, settled
+
+        rows, costs, changes = 200, [], []
         add_file(work / "files", "".join(f"{i},{i % 10}\n" for i in range(rows)))
         times = [create(source(work / "files", "1 s")
                         + "CREATE MATERIALIZED TABLE t1 AS SELECT id, MAX(k) AS k FROM files GROUP BY id")]
@@ -118,8 +135,10 @@ def tables() -> None:
             if len(costs) > 1:
                 print(f"  {costs[-1][0] / costs[0][0]:.1f} times the CPU time of {min(args.tables)} tables, "
                       f"and {costs[-1][1] / costs[0][1]:.1f} times their memory")
-            add_file(work / "files", f"{rows},1\n")
-            check(count, rows := rows + 1)
+            changes.append(change(count, rows := rows + 1))
+            if len(changes) > 1:
+                read, settled = (last / first for first, last in zip(changes[0], changes[-1]))
+                print(f"  {read:.1f} and {settled:.1f} times the CPU time of {min(args.tables)} tables")
         if len(times) >= 14:
             tenth, last = statistics.median(times[5:14]), statistics.median(times[-9:])
             print(f"Creating table 10: {tenth:.2f} s; table {len(times)}: {last:.2f} s, {last / tenth:.2f} times that")
