@@ -298,7 +298,7 @@ func ProtectFunc(tokens func() []Token, h http.Handler) http.Handler {
 		t, ok := a.client(r)
 		if !ok || t.Role == Service {
 			w.Header().Set("WWW-Authenticate", `Bearer realm="flink-go"`)
-			http.Error(w, "a token is needed: Authorization: Bearer ...", http.StatusUnauthorized)
+			http.Error(w, "a valid token is needed: Authorization: Bearer ...", http.StatusUnauthorized)
 			return
 		}
 		h.ServeHTTP(w, r)

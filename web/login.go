@@ -84,7 +84,7 @@ func (g *guard) login(w http.ResponseWriter, r *http.Request) bool {
 func (g *guard) unauthorized(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("WWW-Authenticate", `Bearer realm="flink-go"`)
 	if !strings.Contains(r.Header.Get("Accept"), "text/html") {
-		writeError(w, r, status(http.StatusUnauthorized, "a token is needed: Authorization: Bearer ..."))
+		writeError(w, r, status(http.StatusUnauthorized, "a valid token is needed: Authorization: Bearer ..."))
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/change"
+	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
 
@@ -44,6 +45,16 @@ func (s *Server) restoreWarnings(ctx context.Context, g *graph.JobGraph) []strin
 		return []string{"the snapshot could not be read at submission: flink-go check tells whether it loses fields"}
 	}
 	return slices.DeleteFunc(v.Warnings, func(text string) bool { return slices.Contains(g.Warnings, text) })
+}
+
+// inputWarnings says if the only copy of pushed records will be in a directory that the next cluster may not have.
+func (s *Server) inputWarnings(g *graph.JobGraph) []string {
+	isSet := g.Config.Checkpointing.Directory != "" || s.cfg.Conf.Checkpointing().Directory != ""
+	if isSet || len(resume.InputsOf(g)) == 0 {
+		return nil
+	}
+	return []string{"checkpoints are the only copy of pushed records, and this cluster's are in a default directory: " +
+		"set execution.checkpointing.dir, or the job may start without those records after a restart of the cluster"}
 }
 
 // prepare is change.Prepare for a program that the cluster has stored.

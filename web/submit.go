@@ -349,9 +349,9 @@ func (s *Server) submitGraph(ctx context.Context, q *query, g *graph.JobGraph) (
 	if err != nil {
 		return nil, err
 	}
-	warnings := s.restoreWarnings(ctx, g)
+	warnings := append(s.restoreWarnings(ctx, g), s.inputWarnings(g)...)
 	for _, w := range warnings {
-		s.log.Warn("restore has a warning", "job", g.ID, "warning", w)
+		s.log.Warn("submission has a warning", "job", g.ID, "warning", w)
 	}
 	g.Warnings = append(g.Warnings, warnings...)
 	b, err := json.Marshal(g)

@@ -59,7 +59,8 @@ func (r *role) checkInputs(ctx context.Context, job *graph.JobGraph) (err error)
 		}
 	}
 	return inputs.Check(ctx, from, func(name, url string) string {
-		remedy := fmt.Sprintf("To continue, set %s=%s", conf.ExecutionStateRecoveryPath.Key, url)
+		remedy := fmt.Sprintf("To continue, set %s=%s (for example in FLINKGO_EXECUTION_STATE_RECOVERY_PATH)",
+			conf.ExecutionStateRecoveryPath.Key, url)
 		if r.resume.From.URL != "" {
 			remedy += " and move away " + r.resume.Dir
 		}

@@ -241,6 +241,9 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 		c.store(e)
 	case checkpoint.NotifyCompleted:
 		c.completed(e)
+		if e.Final {
+			c.advanceInputs(e.Checkpoint)
+		}
 		if m.cfg.Journal == nil {
 			m.applySeat(m.seat.Committing())
 		}

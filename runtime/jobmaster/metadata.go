@@ -55,6 +55,10 @@ func (c *checkpoints) write(e checkpoint.WriteMetadata) {
 		}
 		c.run(c.core.Written(time.Now(), id, err))
 		c.remind(id)
+		outdated, ok := errors.AsType[outdatedStartError](err)
+		if ok {
+			c.run([]checkpoint.Effect{checkpoint.FailJob{Cause: outdated.error}})
+		}
 	})
 }
 

@@ -241,3 +241,29 @@ func TestDrainPostsWhatIsLeft(t *testing.T) {
 	s.run("stop", "--drain", "-p", s.dir+"/stopped", "leaderboard")
 	wantText(t, alerts.await(t, len(batch)), fmt.Sprint(batch))
 }
+
+// Both jobs start from the last savepoint, and the second gets its slots when the first has acknowledged more.
+func TestJobThatHasWaitedForItsSlotsIsCheckedAgain(t *testing.T) {
+	s, ctx := newSite(t), t.Context()
+	s.startCluster("")
+	s.run("run", "-d", s.example)
+	client := must(service.Connect(s.address(2), service.Options{}))
+	defer client.Close()
+	orders, spent := openShop(t, client)
+	must(orders.Send(ctx, order{"1", "ann", 1}))
+	s.run("stop", "-p", s.dir+"/stopped", "leaderboard")
+	run := func(from string) string {
+		return regexp.MustCompile(`JobID (\w+)`).FindStringSubmatch(s.run("run", "-d", "-p", "3", "-s", from, s.example))[1]
+	}
+	stopped := must(filepath.Glob(s.dir + "/stopped/*"))[0]
+	first, second := run(stopped), run(stopped)
+	must(orders.Send(ctx, order{"2", "ann", 1}))
+	last := regexp.MustCompile(`run -s (\S+)`).FindStringSubmatch(s.run("cancel", first))[1]
+	for deadline := time.Now().Add(patience); !strings.Contains(s.run("list", "-a"), "FAILED"); <-time.After(time.Second) {
+		if time.Now().After(deadline) {
+			t.Fatal("the second job runs: ", s.run("explain", second))
+		}
+	}
+	run(last)
+	wantSpent(t, spent, "ann", 3, must(orders.Send(ctx, order{"3", "ann", 1})))
+}

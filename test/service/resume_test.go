@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -57,6 +58,25 @@ func TestRenamedJobMustContinueItsInput(t *testing.T) {
 	wantError(t, renamed(), job.ErrStopped)
 	wantError(t, renamed(), job.ErrStopped)
 	wantText(t, launch(t, dir, shop).stop(), `name the job "store" again`)
+}
+
+func TestPointerFollowsTheCheckpoints(t *testing.T) {
+	dir := t.TempDir()
+	orders, _ := openShop(t, start(t, dir, shop).Client())
+	for i := range 5 {
+		must(orders.Send(t.Context(), order{fmt.Sprint(i), "ann", 1}))
+	}
+	var pointer struct{ Checkpoint int }
+	for deadline := time.Now().Add(patience); pointer.Checkpoint < 5; <-time.After(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("after five checkpoints it points to number %d", pointer.Checkpoint)
+		}
+		for _, file := range must(filepath.Glob(dir + "/_input-orders/[0-9]*")) {
+			if text, err := os.ReadFile(file); err == nil { // It may just have been replaced.
+				wantError(t, json.Unmarshal(text, &pointer), nil)
+			}
+		}
+	}
 }
 
 func TestPointerOfVersion1IsRead(t *testing.T) {

@@ -72,15 +72,38 @@ func (in Inputs) Record(ctx context.Context, s Snapshot) error {
 	return nil
 }
 
+// Advance is Record for a later checkpoint. It does nothing if the inputs are no longer the job's.
+func (in Inputs) Advance(ctx context.Context, s Snapshot) error {
+	for _, name := range InputsOf(in.Job) {
+		p, _, err := in.read(ctx, name)
+		if err != nil || p == nil || p.Job != in.Job.ID {
+			return err
+		}
+	}
+	return in.Record(ctx, s)
+}
+
+// Remedy says how to continue from a snapshot of the named job.
+type Remedy func(jobName, url string) string
+
 // Check refuses, with an error of kind Invalid, a start from anything but the last snapshot of each input. from is nil
-// for a start without state. remedy says how to continue from a snapshot of the named job.
-func (in Inputs) Check(ctx context.Context, from *checkpoint.Metadata, remedy func(jobName, url string) string) error {
+// for a start without state.
+func (in Inputs) Check(ctx context.Context, from *checkpoint.Metadata, remedy Remedy) error {
+	return in.check(ctx, from, core.JobID{}, remedy)
+}
+
+// CheckOthers is Check for a job that runs, and so may have served its inputs itself.
+func (in Inputs) CheckOthers(ctx context.Context, from *checkpoint.Metadata, remedy Remedy) error {
+	return in.check(ctx, from, in.Job.ID, remedy)
+}
+
+func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt core.JobID, remedy Remedy) error {
 	for _, name := range InputsOf(in.Job) {
 		last, folder, err := in.last(ctx, name)
 		switch {
 		case err != nil:
 			return fmt.Errorf("find the last snapshot of input %q: %w", name, err)
-		case last == nil:
+		case last == nil, last.Job == exempt:
 			continue
 		case from != nil && slices.Equal(from.GetJobId(), last.Job.Bytes()) && from.GetCheckpoint() >= last.Checkpoint:
 			continue
@@ -90,13 +113,13 @@ func (in Inputs) Check(ctx context.Context, from *checkpoint.Metadata, remedy fu
 			start = "from " + from.URL
 		}
 		return core.E("", core.Invalid, "", fmt.Errorf("a start %s would lose what input %q has acknowledged in "+
-			"job %q (%s). %s. To give those records up, delete the folder %s",
+			"job %q (%s). %s. If there are no such records, or to give them up, delete the folder %s",
 			start, name, last.JobName, last.Job, in.advise(ctx, last, remedy), folder))
 	}
 	return nil
 }
 
-func (in Inputs) advise(ctx context.Context, last *pointer, remedy func(jobName, url string) string) string {
+func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) string {
 	has := func(url, name string) bool {
 		folder, err := in.Storage.Open(ctx, url)
 		found := false
@@ -111,19 +134,34 @@ func (in Inputs) advise(ctx context.Context, last *pointer, remedy func(jobName,
 			last.URL, checkpoint.MetadataName)
 	}
 	if last.Job != in.Job.ID && has(dir, ownerName) {
-		advice += ". If that job still runs, it has that name: choose another, or upgrade that job"
+		advice = "If that job still runs, it has that name: upgrade it, or choose another name. If not: " + advice
 	}
 	return advice
 }
 
 // last returns the last snapshot of an input or nil, and the URL of the input's folder.
 func (in Inputs) last(ctx context.Context, name string) (*pointer, string, error) {
+	p, folder, err := in.read(ctx, name)
+	if p == nil {
+		return nil, "", err
+	}
+	latest, err := Latest(ctx, in.Storage, checkpoint.Below(in.Root, p.Job.String()))
+	if latest.ID >= p.Checkpoint {
+		p.Checkpoint, p.URL = latest.ID, latest.URL
+	}
+	return p, folder, err
+}
+
+// read returns the pointer of an input or nil, and the URL of its folder.
+func (in Inputs) read(ctx context.Context, name string) (*pointer, string, error) {
 	folder, numbers, err := in.open(ctx, name)
 	if err != nil || len(numbers) == 0 {
 		return nil, "", err
 	}
 	file, err := folder.Open(ctx, strconv.Itoa(slices.Max(numbers)))
-	if err != nil {
+	if core.KindOf(err) == core.NotFound { // A running job has just replaced it.
+		return nil, "", core.E("", core.Unavailable, "", fmt.Errorf("%s has changed meanwhile", folder.URL()))
+	} else if err != nil {
 		return nil, "", err
 	}
 	defer func() { _ = file.Close() }() // It is only read.
@@ -133,11 +171,7 @@ func (in Inputs) last(ctx context.Context, name string) (*pointer, string, error
 	} else if p.Format != pointerFormat {
 		return nil, "", fmt.Errorf("%s is of a later release: use that, or delete it to start unchecked", folder.URL())
 	}
-	latest, err := Latest(ctx, in.Storage, checkpoint.Below(in.Root, p.Job.String()))
-	if latest.ID >= p.Checkpoint {
-		p.Checkpoint, p.URL = latest.ID, latest.URL
-	}
-	return &p, folder.URL(), err
+	return &p, folder.URL(), nil
 }
 
 // open returns the folder of an input, and the numbers of its files.
