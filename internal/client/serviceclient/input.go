@@ -50,7 +50,7 @@ func (in *Input) send(ctx context.Context, body string, waits bool) (servicewire
 	err := in.retry(ctx, func(r *route, deadline time.Time) (err error) {
 		for backoff := retry.NewBackoff(5*time.Millisecond, time.Second); doubt == nil || mayRepeat(r); {
 			limit := max(time.Until(deadline), time.Second).Milliseconds()
-			reply, err = r.call(ctx, 0, &servicewire.Request{Op: servicewire.Send, Body: body, Limit: limit})
+			reply, err = r.send(ctx, &servicewire.Request{Op: servicewire.Send, Body: body, Limit: limit})
 			if errors.Is(err, servicewire.Unknown) {
 				doubt, doubts = err, doubts+1
 				if mayRepeat(r) {

@@ -26,6 +26,7 @@ type route struct {
 	*servicewire.Location
 	pools   []*pool // by subtask
 	doubted atomic.Bool
+	sends   grouper
 }
 
 // newRoute keeps those connections of old that still lead to their subtask.
@@ -79,6 +80,13 @@ func (r *route) call(ctx context.Context, subtask int, q *servicewire.Request) (
 		r.doubt()
 	}
 	return reply, err
+}
+
+// send is call for an input, which has one subtask.
+func (r *route) send(ctx context.Context, q *servicewire.Request) (servicewire.Reply, error) {
+	return r.sends.send(ctx, q, func(ctx context.Context, q *servicewire.Request) (servicewire.Reply, error) {
+		return r.call(ctx, 0, q)
+	})
 }
 
 // pool has the idle connections to one subtask.

@@ -17,9 +17,6 @@ const (
 	maxWaitingTime             = 5 * time.Second
 	// remindEvery is how often a call repeats the request for its checkpoint, which may be lost.
 	remindEvery = time.Second
-	// Callers that one checkpoint answers tend to come back together. If they are at least minGroup, the next checkpoint
-	// waits for them for up to groupWait. Otherwise they would just miss it, and each would wait for two.
-	minGroup, groupWait = 16, 5 * time.Millisecond
 )
 
 // call is one Send. The lock of its queue guards it.
@@ -44,11 +41,6 @@ type queue struct {
 	bytes    int64
 	barriers []servicewire.Token // whose checkpoints are not known to be final
 	barrier  int64               // the last one
-
-	fresh     int         // the taken calls that no barrier has followed
-	requested bool        // a checkpoint for those
-	awaited   int         // the callers of the last group that have not come back
-	overdue   *time.Timer // ends the wait for them
 }
 
 // Handle implements servicewire.Handler.
@@ -143,42 +135,19 @@ func (q *queue) take() (records any) {
 	if len(q.queued) == 0 {
 		return nil
 	}
+	if len(q.taken) == 0 || q.taken[len(q.taken)-1].after != q.barrier {
+		q.op.Services.Flow.RequestCheckpoint(q.barrier)
+	}
 	c := q.queued[0]
 	q.queued, q.taken = q.queued[1:], append(q.taken, c)
 	records, c.records, c.after = c.records, nil, q.barrier
-	q.fresh, q.awaited = q.fresh+1, max(q.awaited-1, 0)
-	q.requestIfDue()
 	return records
-}
-
-// requestIfDue asks for the checkpoint of the fresh calls, unless a group may still join them. The lock is held.
-func (q *queue) requestIfDue() {
-	if q.fresh > 0 && !q.requested && q.awaited == 0 && len(q.taken)-q.fresh < minGroup {
-		q.requested = true
-		q.op.Services.Flow.RequestCheckpoint(q.barrier)
-	}
-}
-
-// awaitGroup puts off the next checkpoint for so many callers. The lock is held.
-func (q *queue) awaitGroup(callers int) {
-	if q.overdue != nil {
-		q.overdue.Stop()
-	}
-	q.awaited, q.overdue = callers, time.AfterFunc(groupWait, func() {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		q.awaited = 0
-		if q.life.Err() == nil {
-			q.requestIfDue()
-		}
-	})
 }
 
 func (q *queue) noteBarrier(at servicewire.Token) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.barriers, q.barrier = append(q.barriers, at), at.Checkpoint
-	q.fresh, q.requested = 0, false
 }
 
 // release answers the calls that a final checkpoint has.
@@ -190,19 +159,13 @@ func (q *queue) release(checkpoint int64) {
 		return
 	}
 	q.renewLease()
-	answered := 0
 	for ; len(q.taken) > 0 && q.taken[0].after < checkpoint; q.taken = q.taken[1:] {
 		c := q.taken[0]
 		c.token = q.barriers[i]
 		q.count(-c.bytes)
 		close(c.done)
-		answered++
 	}
 	q.barriers = q.barriers[i+1:]
-	if answered >= minGroup {
-		q.awaitGroup(answered)
-	}
-	q.requestIfDue()
 }
 
 // NeedsCheckpoint implements stream.OnDemandCheckpointer.

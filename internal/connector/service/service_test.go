@@ -185,36 +185,6 @@ func TestCallsAreAnsweredByWhatTheTaskHasDone(t *testing.T) {
 	})
 }
 
-func TestCallersOfOneCheckpointShareTheNext(t *testing.T) {
-	for _, returning := range []int{minGroup, minGroup - 1} {
-		synctest.Test(t, func(t *testing.T) {
-			var master fakeMaster
-			q := newQueue(master.endpoint(), Input[int]{}.decode)
-			defer q.Close()
-			arrive := func(calls, wantRequests int) {
-				t.Helper()
-				for range calls {
-					wantCode(t, q.add(&call{records: []int{1}, done: make(chan struct{})}), 0)
-					q.take()
-				}
-				if int(master.requests.Load()) != wantRequests {
-					t.Fatalf("%d checkpoints were requested, want %d", master.requests.Load(), wantRequests)
-				}
-			}
-			arrive(minGroup, 1)
-			q.noteBarrier(token(1))
-			arrive(1, 1)
-			q.release(1)
-			arrive(minGroup-1, 1)
-			if returning == minGroup {
-				arrive(1, 2)
-			}
-			time.Sleep(2 * groupWait)
-			arrive(0, 2)
-		})
-	}
-}
-
 func TestNameHasOneJobAndItsLatestAttempt(t *testing.T) {
 	op, name := new(fakeMaster).endpoint().op, servicewire.Name{Kind: servicewire.View, Text: "v"}
 	try := func(job byte, attempt int64) error {
