@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -150,7 +149,7 @@ func TestStopDuringTheStartIsNoFailure(t *testing.T) {
 			}
 			return a
 		}
-		log := slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: watch}))
+		log := slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{ReplaceAttr: watch}))
 		_, err := job.Execute(ctx, "shop", func(env *stream.Env) { shop(env.Checkpointing(stream.Every(time.Hour))) },
 			job.Guest(), job.Resume(dir), job.Logger(log))
 		cancel()

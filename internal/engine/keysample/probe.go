@@ -174,7 +174,7 @@ func (p *probe) key() string {
 	key := reflect.New(p.function.Type().Out(0))
 	key.Elem().Set(p.function.Call([]reflect.Value{p.record})[0])
 	if p.timestamps {
-		at, isTime := key.Interface().(*time.Time)
+		at, isTime := reflect.TypeAssert[*time.Time](key)
 		if isTime {
 			return digest(at.UnixMilli())
 		}
