@@ -21,6 +21,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
@@ -199,9 +200,13 @@ func (r *Run) Stop(ctx context.Context, d rpc.DispatcherGateway) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, stopTimeout, fmt.Errorf("it took longer than %v", stopTimeout))
 	defer cancel()
 	trigger := core.NewJobID().String()
-	_, err := d.TriggerCheckpoint(ctx, &pb.TriggerCheckpointRequest{
+	request := &pb.TriggerCheckpointRequest{
 		JobId: r.Job.Bytes(), TriggerId: trigger, Kind: string(checkpoint.Stop), Directory: r.Dir, Format: "native",
-	})
+	}
+	_, err := d.TriggerCheckpoint(ctx, request)
+	for core.KindOf(err) == core.Unavailable && retry.Sleep(ctx, stopPoll) == nil { // The job is still starting.
+		_, err = d.TriggerCheckpoint(ctx, request)
+	}
 	if err != nil {
 		return err
 	}
