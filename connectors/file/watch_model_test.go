@@ -229,3 +229,28 @@ func TestWatchedFilesAreReadOnceOrWarnedOf(t *testing.T) {
 		})
 	}
 }
+
+func TestCopiesStayRefusedWhileTheyAreRemoved(t *testing.T) {
+	t.Chdir(t.TempDir())
+	m := &watchModel{
+		t: t, random: rand.New(rand.NewPCG(1, 0)), now: time.Unix(1_700_000_000, 0), dir: "in",
+		known: map[string]bool{}, read: map[string]int{},
+	}
+	for range 3 {
+		m.step("add")
+	}
+	m.list()
+	m.edit("copy", "copy")
+	must(t, os.RemoveAll("in")) // The copies can no longer be compared with their originals.
+	c := &config{paths: []string{"copy"}, watch: time.Second}
+	l, err := restoreLedger(c, m.state, func(_, _ string) {})
+	must(t, err)
+	copies, err := c.find(t.Context(), func(_, _ string) {})
+	must(t, err)
+	for left := 3; left >= 0; left-- {
+		_, err := l.judge(t.Context(), copies[:left], c.roots(), m.now)
+		if (err != nil) != (left > 0) || err != nil && !strings.Contains(err.Error(), "remove the copies") {
+			t.Errorf("with %d copies: %v", left, err)
+		}
+	}
+}
