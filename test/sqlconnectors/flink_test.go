@@ -9,12 +9,17 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -43,13 +48,30 @@ func serverScript(t *testing.T, name, command string, env ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-func startRegistry(t *testing.T) (url string) {
+func startRegistry(t *testing.T) string {
 	t.Helper()
 	ports, err := machine.FreePorts(1)
 	must(t, err)
 	port := "REGISTRY_PORT=" + strconv.Itoa(ports[0])
 	t.Cleanup(func() { serverScript(t, "registry.sh", "stop", port) })
 	return serverScript(t, "registry.sh", "start", port)
+}
+
+// oneAtATime returns another URL of a registry, which passes on one request after the other. Apicurio answers one of
+// two simultaneous registrations of a new schema with status 500, and Flink does not repeat the request.
+func oneAtATime(t *testing.T, registry string) string {
+	t.Helper()
+	target, err := url.Parse(registry)
+	must(t, err)
+	var turn sync.Mutex
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		turn.Lock()
+		defer turn.Unlock()
+		proxy.ServeHTTP(w, r)
+	}))
+	t.Cleanup(front.Close)
+	return front.URL
 }
 
 // runFlink runs a script that has one statement in each line.
@@ -277,6 +299,7 @@ func TestTopicsAreSharedWithFlink(t *testing.T) {
 	createTopics(t, address, topics)
 	_, err := execute(t.Context(), definitions+"EXECUTE STATEMENT SET BEGIN "+ours+"END;")
 	must(t, err)
+	definitions = strings.ReplaceAll(definitions, registry, oneAtATime(t, registry))
 	runFlink(t, classpath, definitions+"EXECUTE STATEMENT SET BEGIN "+theirs+"END;")
 
 	for _, s := range tables {
