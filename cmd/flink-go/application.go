@@ -68,14 +68,14 @@ func (a *app) awaitApplication(
 		case err != nil:
 			waits = printable(err.Error())
 		case revision != "" && status.Revision != revision:
-			waits = "The leader still has another manifest."
+			waits = "The leading JobManager does not have the requested revision of the application yet."
 		case status.State == rest.ApplicationPending:
 			waits = describeApplication(&status)
 		default:
 			return status, nil
 		}
 		if time.Now().After(deadline) {
-			return status, fmt.Errorf("no outcome within %s: %s", limit, waits)
+			return status, fmt.Errorf("the deployment of the application has not finished within %s: %s", limit, waits)
 		}
 		if waits != said {
 			a.say("%s", waits)

@@ -135,11 +135,11 @@ func issuedBefore(dir string) (jobManagerHosts, error) {
 	for _, path := range files {
 		pair, err := tls.LoadX509KeyPair(path, path)
 		if err != nil {
-			return nil, fmt.Errorf("%s cannot be renewed, name the JobManagers: %w", path, err)
+			return nil, fmt.Errorf("%s cannot be renewed, so list the JobManagers as id@host arguments: %w", path, err)
 		}
 		who, err := certs.IdentityOf(pair.Leaf)
 		if err != nil {
-			return nil, fmt.Errorf("%s cannot be renewed, name the JobManagers: %w", path, err)
+			return nil, fmt.Errorf("%s cannot be renewed, so list the JobManagers as id@host arguments: %w", path, err)
 		}
 		all.add(who.ID, pair.Leaf.DNSNames...)
 		for _, ip := range pair.Leaf.IPAddresses {
@@ -162,7 +162,9 @@ func (a *app) makeCerts(dir string, valid time.Duration, jobManagers jobManagerH
 		return err
 	}
 	if made {
-		_, _ = fmt.Fprintf(a.err, "Made a new authority. Processes that trust another one refuse what it issues; for more certificates of a cluster give --dir the folder of its %s.\n", authorityKeyFile)
+		_, _ = fmt.Fprintf(a.err, "Created a new authority (CA). Processes that trust another CA refuse its "+
+			"certificates. To issue certificates for an existing cluster, set --dir to the folder with its %s.\n",
+			authorityKeyFile)
 	}
 	if !made && time.Until(authority.Expires()) < valid {
 		valid = time.Until(authority.Expires())
@@ -215,7 +217,8 @@ func (a *app) makeCerts(dir string, valid time.Duration, jobManagers jobManagerH
 	}
 	w := a.out
 	_, _ = fmt.Fprintf(w, "In %s, valid until %s:\n\n", dir, until)
-	_, _ = fmt.Fprintf(w, "  %-24s whom all trust\n  %-24s issues certificates: keep it, but on no machine of the cluster\n", authorityFile, authorityKeyFile)
+	_, _ = fmt.Fprintf(w, "  %-24s the CA's certificate, for every machine and client\n"+
+		"  %-24s the CA's key: keep it, but on no machine of the cluster\n", authorityFile, authorityKeyFile)
 	_, _ = fmt.Fprintf(w, "  %-24s for clients of REST, and all JobManagers\n", restTokenFile)
 	_, _ = fmt.Fprintf(w, "  %-24s for Prometheus, and every process that it scrapes\n", metricsTokenFile)
 	out := issuedFiles{Dir: dir, Until: until, Configuration: configuration}
@@ -232,7 +235,8 @@ func (a *app) makeCerts(dir string, valid time.Duration, jobManagers jobManagerH
 		_, _ = fmt.Fprintf(w, "  %-24s %s\n", i.file, whose)
 		out.Certificates = append(out.Certificates, i.file)
 	}
-	_, _ = fmt.Fprintf(w, "\nEach machine needs %s, its own certificate, and the token if a JobManager or a client is there. In the configuration:\n\n", authorityFile)
+	_, _ = fmt.Fprintf(w, "\nEach machine needs %s and its own certificate. JobManagers and clients also need the "+
+		"REST token. Add this to the configuration:\n\n", authorityFile)
 	for _, key := range slices.Sorted(maps.Keys(configuration)) {
 		_, _ = fmt.Fprintf(w, "  %s: %s\n", key, configuration[key])
 	}

@@ -78,13 +78,13 @@ func (r *editReport) costs() (lines []string) {
 		return nil
 	}
 	if !r.has(compat.Dropped, compat.Empty) {
-		return []string{"With consent, what is unfinished is given up, such as the differences that a refill still writes."}
+		return []string{"With consent, unfinished work is abandoned, such as the changes that a refill has yet to write."}
 	}
 	for _, s := range r.states {
 		var cost string
 		switch of := inTermsOfSQL(s.Operator); {
 		case s.Outcome == compat.Added && s.Name == sqlstate.Position && s.Kind == "":
-			cost = of + " is read as by a new job, which repeats any rows that were read under another name"
+			cost = of + " is read as in a new job, so any rows already read under another table name are repeated"
 		case s.Outcome == compat.Dropped && s.Name != "":
 			cost = of + " loses only the state that the script no longer uses"
 		case s.Outcome == compat.Dropped:
@@ -146,7 +146,7 @@ func (r *editReport) printForUpgrade(w io.Writer) error {
 	}
 	lines := append([]string{r.script + " " + r.meaning() + "."}, r.costs()...)
 	if r.result != compat.Same && r.noRefill == nil {
-		lines = append(lines, "For the result as if it had always run: flink-go upgrade --refill "+r.from+" "+
+		lines = append(lines, "To recompute earlier rows with this script: flink-go upgrade --refill "+r.from+" "+
 			shellQuote(r.script))
 	}
 	return printLines(w, append(lines, r.refillRefusals()...))

@@ -181,11 +181,12 @@ func (a *app) clusterStart(ctx context.Context, jobManagers, taskManagers, slots
 	}
 	switch revived := len(l.Revived) > 0; {
 	case wasKept && revived:
-		_, _ = fmt.Fprintln(say, "It continues with its catalog and its jobs.")
+		_, _ = fmt.Fprintln(say, "The cluster continues with its catalog and its jobs.")
 	case wasKept:
 		_, _ = fmt.Fprintln(a.err, "warning: the files of the kept cluster are gone, so this one is empty")
 	case revived:
-		_, _ = fmt.Fprintf(say, "Started again what had crashed: %s. Its jobs are kept; flink-go cluster stop removes them.\n", strings.Join(l.Revived, ", "))
+		_, _ = fmt.Fprintf(say, "Restarted the processes that had crashed: %s. The cluster's jobs are kept; "+
+			"flink-go cluster stop removes them.\n", strings.Join(l.Revived, ", "))
 	}
 	state, err := a.waitForSlots(ctx, c, l)
 	if err != nil && len(l.Revived) > 0 {

@@ -324,7 +324,8 @@ func (a *app) printEnded(ended stopped) {
 
 func (a *app) printResources(ended stopped) {
 	for _, name := range ended.Resources {
-		a.say("The %s stays, and its database keeps the log until the table runs again or you remove it.", printable(name))
+		a.say("The %s stays, and its database keeps the transaction log for it. Remove it unless its materialized "+
+			"table will run again.", printable(name))
 	}
 }
 

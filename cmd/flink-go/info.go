@@ -94,7 +94,7 @@ func (a *app) planOf(ctx context.Context, binary string, args, environ []string)
 
 // runPlan runs a program until it has written its plan. What it prints besides is not wanted.
 func runPlan(ctx context.Context, path string, args, environ []string, errOut io.Writer) ([]byte, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, planTimeout, fmt.Errorf("did not come to Execute within %v", planTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, planTimeout, fmt.Errorf("did not call Execute within %v", planTimeout))
 	defer cancel()
 	cmd := jobbinary.Launch{Path: path, Args: args, Environ: environ, Role: jobbinary.Plan()}.Command(ctx)
 	cmd.Stderr = errOut

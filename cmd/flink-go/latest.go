@@ -44,7 +44,7 @@ func (a *app) readCheckpointOf(ctx context.Context, from string, read func(*chec
 	return readLatest(ctx, func() (string, error) { return a.checkpointOf(ctx, from) }, read)
 }
 
-var errNoCheckpoint = errors.New("the job has no checkpoint that is kept")
+var errNoCheckpoint = errors.New("the job has no retained checkpoint")
 
 // checkpointOf returns the path of a savepoint, or of the last checkpoint of a job, which is taken if there is none.
 func (a *app) checkpointOf(ctx context.Context, from string) (string, error) {

@@ -159,7 +159,7 @@ func followLog(ctx context.Context, client *rest.Client, id core.ResourceID, nam
 			if who == "" {
 				who = "the same address"
 			}
-			_, _ = fmt.Fprintf(errOut, "Another log has begun, of %s:\n", who)
+			_, _ = fmt.Fprintf(errOut, "The log has been replaced. Following the new log from %s:\n", who)
 			w = &continued{out: out}
 			continue
 		case err != nil && (!begun || core.KindOf(err) != core.Unavailable):

@@ -185,7 +185,7 @@ func omissionsOf(v *rest.Verification) (lines []string) {
 	add(v.Unexplained, "kept rows, some of which the source may have deleted",
 		"; accept them with verify --repair, or delete them all with resync")
 	add(v.Filtered, "further rows of the source that the filter rejects", "")
-	add(v.Changing, "keys that the log has written meanwhile", "")
+	add(v.Changing, "keys that differed, but that the mirror updated during the comparison", "")
 	if len(v.SkippedColumns) > 0 {
 		lines = append(lines, "columns that were not compared: "+strings.Join(v.SkippedColumns, ", "))
 	}

@@ -91,8 +91,8 @@ func (a *app) editOf(
 		jobs = slices.DeleteFunc(jobs, func(j *session.Job) bool { return j.Name != job.Name })
 	}
 	if len(jobs) != 1 {
-		return e, errors.New("it is unknown which INSERT of its script the job runs: upgrade it to a script with only " +
-			"that one first")
+		return e, errors.New("cannot tell which INSERT of its script the job runs: first upgrade the job to a script " +
+			"with only that INSERT")
 	}
 	e.Was, err = jobs[0].OutlineBy(cmp.Or(program.Settings[change.PlannerSetting], change.Unversioned))
 	return e, err
@@ -201,7 +201,7 @@ func (a *app) refill(ctx context.Context, id core.JobID, job string, args []stri
 		case len(r.Refusals) > 0:
 			return errors.New("the job was not refilled")
 		case !r.OK:
-			return errors.New("the job was not refilled: accept that with --allowNonRestoredState")
+			return errors.New("the job was not refilled: to accept the consequences above, add --allowNonRestoredState")
 		}
 		if r.ended {
 			how.successor = core.NewJobID()
@@ -210,7 +210,8 @@ func (a *app) refill(ctx context.Context, id core.JobID, job string, args []stri
 		err := a.upgrade(ctx, id, program, f, how)
 		if err != nil {
 			for _, leftover := range r.Leftovers {
-				_, _ = fmt.Fprintln(a.err, "warning: a refill that has lost a worker during the switch leaves", printable(leftover))
+				_, _ = fmt.Fprintln(a.err, "warning: if the refill lost a worker while switching to the new version, it has "+
+					"left behind", printable(leftover))
 			}
 		}
 		return err

@@ -154,10 +154,11 @@ func printRestoredJobs(out io.Writer, jobs []catchup.Job) {
 func errDoubts(jobs []catchup.Job) error {
 	rerun := ""
 	if slices.ContainsFunc(jobs, func(j catchup.Job) bool { return j.Untracked && j.Doubt != "" }) {
-		rerun = "; --rerun-jobs keeps those without periodic checkpoints"
+		rerun = "; --rerun-jobs keeps the jobs without periodic checkpoints"
 	}
 	return fmt.Errorf("%w, so no registry was written: check that the checkpoint storage is mounted, and that there is "+
-		"no newer backup; --skip-jobs leaves them out, and flink-go run -s starts one from its newest checkpoint%s",
+		"no newer backup; --skip-jobs leaves out the jobs that cannot continue, and flink-go run -s starts such a job "+
+		"from its newest checkpoint%s",
 		catchup.ErrDoubts, rerun)
 }
 
@@ -172,7 +173,7 @@ func printNextSteps(out io.Writer, m founding.Machine, r refound.Result) {
 	}
 	if len(m.Conf.Peers()) > 1 {
 		_, _ = fmt.Fprintln(out, "Start all JobManagers. The others join by themselves if they have no registry, "+
-			"so do not run this command there.")
+			"so do not run this command on their machines.")
 	} else {
 		_, _ = fmt.Fprintln(out, "Start the JobManager.")
 	}

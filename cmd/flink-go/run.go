@@ -161,7 +161,7 @@ func (a *app) run(ctx context.Context, f runFlags, args []string) error {
 	case target == "local" && f.detached:
 		return usage("-d does not go with -t local: there is nothing to detach from")
 	case target == "local" && a.outcomes != nil:
-		return usage("--json does not go with -t local: what the program prints is all there is")
+		return usage("--json does not go with -t local: the only output is what the program prints")
 	}
 	if ch.path, err = p.build(ctx, thisMachine, a.err); err != nil {
 		return err
@@ -250,8 +250,9 @@ func (a *app) runPerJob(ctx context.Context, c *conf.Config, ch child, detached 
 	}
 	if err == nil && detached {
 		if err = cl.Detach(); err == nil {
-			_, _ = fmt.Fprintf(a.err, "Its cluster ends with it. To end it before: flink-go cancel %s %s\nLogs, and what it prints, are in %s.\n", reach, ch.job, cl.Logs())
-			_, _ = fmt.Fprintf(a.err, "After its end: flink-go explain -t per-job %s\n", ch.job)
+			_, _ = fmt.Fprintf(a.err, "The cluster ends with the job. To end it early: flink-go cancel %s %s\n"+
+				"Logs, and what the job prints, are in %s.\n", reach, ch.job, cl.Logs())
+			_, _ = fmt.Fprintf(a.err, "To inspect the job after it ends: flink-go explain -t per-job %s\n", ch.job)
 			return nil
 		}
 	}

@@ -57,9 +57,10 @@ func (a *app) runHosted(ctx context.Context, c *conf.Config, t target, p *progra
 		a.hosted = nil
 		return err
 	}
-	_, _ = fmt.Fprintf(a.err, "Its cluster ends with it. To end it before: flink-go cancel %s %s\n", a.reach(t), ch.job)
+	_, _ = fmt.Fprintf(a.err, "The cluster ends with the job. To end it early: "+
+		"flink-go cancel %s %s\n", a.reach(t), ch.job)
 	if dir := history.Dir(c); dir != "" {
-		_, _ = fmt.Fprintf(a.err, "Also after its end: flink-go explain %s -D %s %s\n",
+		_, _ = fmt.Fprintf(a.err, "To inspect the job, even after it ends: flink-go explain %s -D %s %s\n",
 			a.reach(t), shellQuote(conf.JobManagerArchiveFSDir.Key+"="+dir), ch.job)
 	}
 	return err

@@ -21,7 +21,7 @@ import (
 func answerOnce(question []byte) error {
 	var q sqljob.Question
 	if err := json.Unmarshal(question, &q); err != nil {
-		return fmt.Errorf("read the question: %w", err)
+		return fmt.Errorf("read the JobManager's planning request: %w", err)
 	}
 	if err := fileaccess.Enforce(); err != nil {
 		return err

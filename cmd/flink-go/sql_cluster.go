@@ -69,7 +69,8 @@ func (c *sqlCluster) connect(ctx context.Context) (err error) {
 	case c.client != nil:
 		return nil
 	case c.target.perJob():
-		return errors.New("this statement needs a session cluster: reach the cluster of a job with -m")
+		return errors.New("this statement needs a session cluster; to use a running per-job cluster, " +
+			"give its address with -m")
 	case c.target.engine() != "":
 		if err := c.app.find(ctx, c.conf, c.target); err != nil {
 			return err

@@ -226,7 +226,7 @@ func (a *app) upgrade(ctx context.Context, id core.JobID, args []string, f runFl
 	}
 	if how.successor != (core.JobID{}) {
 		id = how.successor
-		a.say("It has ended, and continues as job %s.", id)
+		a.say("The job had ended, so it continues as job %s.", id)
 	}
 	if how.refills && !how.detached {
 		if err := a.followRefill(ctx, client, id); err != nil {
