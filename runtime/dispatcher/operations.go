@@ -123,7 +123,8 @@ func (d *Dispatcher) trackOutcome(key *pb.RegistryKey, subject string, outcome o
 
 func lostOperation(id string, now time.Time) *pb.RequestCheckpointOperationResponse {
 	f := scheduler.FailureOf(core.E("carry out operation", core.Unavailable, id,
-		errors.New("the JobManager that did it was lost before it was complete: ask for it again, with another trigger id")), now)
+		errors.New("the JobManager that did it was lost before it was complete: repeat the command, or "+
+			"the REST request with another trigger ID")), now)
 	return operationToProto(scheduler.CheckpointOperation{Done: true, Failure: &f})
 }
 

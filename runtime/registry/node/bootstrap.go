@@ -177,9 +177,10 @@ func (n *Node) survey(peers []Peer) (servers []raft.Server, problem string) {
 				return nil, ""
 			case !other.Fresh:
 				return nil, fmt.Sprintf("JobManager %s is a member of a registry that this one (%s, with an empty "+
-					"directory %s) is not: let it join by flink-go registry replace %s, or add; "+
-					"after a restore or migration it joins by itself",
-					p.ID, n.cfg.ID, n.cfg.Dir, n.cfg.ID)
+					"directory %s) is not: let it join by flink-go registry replace %[2]s, or, if it is new, by "+
+					"flink-go registry add %[2]s@%[4]s; if most members have lost their disks, stop all and run "+
+					"flink-go registry recover on %[1]s; after a restore or migration it joins by itself",
+					p.ID, n.cfg.ID, n.cfg.Dir, n.cfg.Address)
 			case other.Objection != "":
 				addProblem("on the machine of JobManager %s: %s", p.ID, other.Objection)
 			case !slices.Equal(other.Peers, mine):

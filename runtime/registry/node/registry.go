@@ -359,7 +359,8 @@ func (n *Node) Problem() string {
 	}
 	servers := r.GetConfiguration().Configuration().Servers
 	if len(servers) == 0 {
-		return fmt.Sprintf("JobManager %s waits until a member takes it in (flink-go registry add %s, or replace)", n.cfg.ID, n.cfg.ID)
+		return fmt.Sprintf("JobManager %s waits until a member takes it in (flink-go registry add %[1]s@%s, or "+
+			"flink-go registry replace %[1]s if it has lost its disk)", n.cfg.ID, n.cfg.Address)
 	}
 	voters, me := 0, false
 	for _, s := range servers {
@@ -369,7 +370,8 @@ func (n *Node) Problem() string {
 		me = me || s.ID == n.server
 	}
 	if !me {
-		return fmt.Sprintf("JobManager %s is no member of the registry (any more): let it join by flink-go registry add %s", n.cfg.ID, n.cfg.ID)
+		return fmt.Sprintf("JobManager %s is no member of the registry (any more): to let it join, stop it, remove %s, "+
+			"start it again and run flink-go registry add %[1]s@%[3]s", n.cfg.ID, n.cfg.Dir, n.cfg.Address)
 	}
 	return fmt.Sprintf("no JobManager has been elected: %d of %d must reach each other", voters/2+1, voters)
 }
