@@ -340,6 +340,22 @@ func runsQuery(ctx context.Context, client *rest.Client, id core.JobID) bool {
 	return err == nil && program.Query
 }
 
+// howToResume returns the command that continues an ended job from a checkpoint or savepoint.
+func howToResume(ctx context.Context, client *rest.Client, id core.JobID, path string) string {
+	if !runsScript(ctx, client, id) {
+		return resumeCommand(path, false)
+	}
+	if stored, err := sqlcluster.Catalog(ctx, client); err == nil && stored != nil {
+		for _, t := range stored.Tables {
+			if t.Run.Job == id {
+				name := strings.ReplaceAll(printable(t.Name), "`", "``")
+				return "flink-go sql -t remote -e " + shellQuote("ALTER MATERIALIZED TABLE `"+name+"` RESUME")
+			}
+		}
+	}
+	return resumeCommand(path, true)
+}
+
 func resumeCommand(path string, isScript bool) string {
 	if path = printable(path); isScript {
 		return "flink-go sql -D " + shellQuote(conf.ExecutionStateRecoveryPath.Key+"="+path) + " -f <script.sql>"

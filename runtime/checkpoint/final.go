@@ -238,6 +238,7 @@ func (c *Coordinator) rollBack() {
 	c.steady = false
 	c.interrupted(cause)
 	forgotten := c.store.cut(v.after)
+	c.stats.rolledBack(forgotten, c.store.latest(), c.final.latest)
 	back := GoBack{Cause: cause}
 	if l := c.store.latest(); l != nil {
 		back.Sources = l.Sources

@@ -22,7 +22,12 @@ func TestFinalScripts(t *testing.T) {
 				x = newProvisionalFixture(t, d)
 				return ""
 			}
-			return x.run(t, d)
+			out := x.run(t, d)
+			restores, shown := x.c.Latest(), x.c.stats.latest.completed
+			if restores != nil && !restores.Kind.Savepoint() && (shown == nil || shown.ID != restores.ID) {
+				d.Fatalf(t, "tasks restore checkpoint %d, but the latest in the statistics is %+v", restores.ID, shown)
+			}
+			return out
 		})
 	})
 }

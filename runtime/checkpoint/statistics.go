@@ -132,6 +132,30 @@ func (s *statistics) discarded(id int64) {
 	}
 }
 
+// rolledBack takes checkpoints that are gone out of the latest ones, from which users and tables resume. to is the one
+// that remains, or nil. final is the ID of the latest final checkpoint.
+func (s *statistics) rolledBack(gone []*Completed, to *Completed, final int64) {
+	isGone := func(id int64) bool { return slices.ContainsFunc(gone, func(c *Completed) bool { return c.ID == id }) }
+	if s.restored != nil && isGone(s.restored.ID) {
+		s.restored = nil
+	}
+	if s.latest.completed == nil || !isGone(s.latest.completed.ID) {
+		return
+	}
+	s.latest.completed = nil
+	if to != nil && !to.Foreign && !to.Kind.Savepoint() {
+		s.latest.completed = statsOf(to)
+		s.final(final)
+	}
+}
+
+// statsOf returns what the pointer of a checkpoint says about it.
+func statsOf(c *Completed) *core.CheckpointStats {
+	return cmp.Or(c.Stats, &core.CheckpointStats{
+		ID: c.ID, Kind: string(c.Kind), Status: core.CheckpointCompleted, Trigger: c.At, LatestAck: -1, Path: c.Folder,
+	})
+}
+
 // known returns all remembered checkpoints, possibly with duplicates.
 func (s *statistics) known() []*core.CheckpointStats {
 	return slices.DeleteFunc(append(slices.Clone(s.history), s.latest.completed, s.latest.savepoint, s.latest.failed),

@@ -81,12 +81,8 @@ func (c *Coordinator) addInherited(from *Completed) {
 
 // addInherited adds a checkpoint that is known only from its pointer.
 func (s *statistics) addInherited(from *Completed) {
-	c := from.Stats
-	if c == nil {
-		c = &core.CheckpointStats{
-			ID: from.ID, Kind: string(from.Kind), Status: core.CheckpointCompleted, Trigger: from.At, LatestAck: -1, Path: from.Folder,
-		}
-	} else {
+	c := statsOf(from)
+	if from.Stats != nil {
 		s.sample(c)
 	}
 	s.history = append([]*core.CheckpointStats{c}, s.history...)

@@ -93,8 +93,9 @@ func ResumeFrom(j *scheduler.ArchivedJob) string {
 		own := strings.Contains(r.Path, "/"+j.ID.String()+"/chk-")
 		path, id, kept = r.Path, r.ID, retained || !own && (j.Graph == nil || !j.Graph.Restore.Claim)
 	}
-	if c := all.Latest.Completed; c != nil && c.ID >= id && !c.Discarded {
-		path, id, kept = c.Path, c.ID, retained
+	c := all.Latest.Completed
+	if c != nil && c.ID >= id {
+		path, id, kept = c.Path, c.ID, retained && !c.Discarded
 	}
 	if s := all.Latest.Savepoint; s != nil && s.ID >= id {
 		path, kept = s.Path, true

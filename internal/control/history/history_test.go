@@ -163,6 +163,7 @@ func TestResumeFromNamesTheLastStateOrNone(t *testing.T) {
 	at := func(n int64, kind string) *core.CheckpointStats {
 		return &core.CheckpointStats{ID: n, Kind: kind, Path: fmt.Sprint(kind, n)}
 	}
+	deleted := &core.CheckpointStats{ID: 5, Path: "deleted", Discarded: true}
 	const none, onFailure, always = "NO_EXTERNALIZED_CHECKPOINTS", "DELETE_ON_CANCELLATION", "RETAIN_ON_CANCELLATION"
 	type latest = core.CheckpointLatest
 	for i, c := range []struct {
@@ -178,6 +179,8 @@ func TestResumeFromNamesTheLastStateOrNone(t *testing.T) {
 		{core.JobFailed, none, latest{Restored: own}, ""},
 		{core.JobFailed, onFailure, latest{Restored: own}, own.Path},
 		{core.JobCanceled, onFailure, latest{Completed: at(5, "checkpoint")}, ""},
+		{core.JobCanceled, none, latest{Completed: deleted, Restored: given}, ""},
+		{core.JobCanceled, onFailure, latest{Completed: deleted, Savepoint: at(4, "savepoint")}, ""},
 		{core.JobCanceled, always, latest{Completed: at(5, "checkpoint")}, "checkpoint5"},
 		{core.JobCanceled, none, latest{Completed: at(5, "checkpoint"), Savepoint: at(6, "savepoint")}, "savepoint6"},
 		{core.JobFinished, always, latest{Completed: at(5, "checkpoint"), Savepoint: at(6, "stop")}, "stop6"},
