@@ -59,14 +59,14 @@ func (c *config) watchFiles(ctx *stream.RuntimeContext, found func(...stream.Spl
 		return stream.Permanent(err)
 	}
 	for {
-		roots := c.roots()
+		roots, mounts := l.roots()
 		files, err := c.find(ctx.Context(), notice)
 		if err != nil && (l.seen == nil || ctx.Context().Err() != nil) {
 			return err
 		}
 		var next *listing
 		if err == nil {
-			next, err = l.judge(ctx.Context(), files, roots, time.Now())
+			next, err = l.judge(ctx.Context(), files, roots, mounts, time.Now())
 		}
 		if err != nil { // a partial listing would make the runtime forget files, and read them again
 			drops.Notice(ctx.Log(), "listing the input failed and is tried again", "cause", err)

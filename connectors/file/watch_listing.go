@@ -45,13 +45,22 @@ func (n *listing) warn(message string, f part) {
 	}
 }
 
-// judge decides which of the listed files are read.
-func (l *ledger) judge(ctx context.Context, files []part, roots []directory, now time.Time) (_ *listing, err error) {
+// judge decides which of the listed files are read. own and mounts are the ledger's roots from before the listing.
+func (l *ledger) judge(
+	ctx context.Context, files []part, own, mounts []directory, now time.Time,
+) (_ *listing, err error) {
 	n := &listing{knowledge: l.knowledge, before: l, warnings: map[string][]string{}}
+	roots := slices.Concat(own, mounts)
+	n.history.Mounts = mountsOf(files, own)
+	for _, path := range n.history.Mounts {
+		if !slices.Contains(l.history.Mounts, path) {
+			roots = append(roots, identify(path))
+		}
+	}
 	if n.history.Roots, err = checkListing(files, roots, l.history.Roots, l.files); err != nil {
 		return nil, err
 	}
-	n.noteSettings(roots)
+	n.noteSettings(own)
 	files = n.noteFiles(files, now)
 	n.noteAbsent()
 	for _, s := range l.history.Pending { // They come first, because the first split of an ID counts.

@@ -144,7 +144,7 @@ func (m *watchModel) list() []part {
 		m.ledger, err = restoreLedger(c, m.state, func(message, _ string) { m.warnings = append(m.warnings, message) })
 		must(m.t, err)
 	}
-	next, err := m.ledger.judge(m.t.Context(), files, c.roots(), m.now)
+	next, err := m.ledger.judge(m.t.Context(), files, c.roots(), nil, m.now)
 	if err != nil {
 		for _, f := range files {
 			if m.read[m.text(f.Path)] == 0 {
@@ -248,7 +248,7 @@ func TestCopiesStayRefusedWhileTheyAreRemoved(t *testing.T) {
 	copies, err := c.find(t.Context(), func(_, _ string) {})
 	must(t, err)
 	for left := 3; left >= 0; left-- {
-		_, err := l.judge(t.Context(), copies[:left], c.roots(), m.now)
+		_, err := l.judge(t.Context(), copies[:left], c.roots(), nil, m.now)
 		if (err != nil) != (left > 0) || err != nil && !strings.Contains(err.Error(), "remove the copies") {
 			t.Errorf("with %d copies: %v", left, err)
 		}

@@ -32,6 +32,40 @@ func (c *config) roots() (roots []directory) {
 	return roots
 }
 
+// roots returns those of the source, and then the mount points below them that had files in the last listing.
+func (l *ledger) roots() (own, mounts []directory) {
+	own = l.c.roots()
+	for _, path := range l.history.Mounts {
+		if isBelow(path, own) {
+			mounts = append(mounts, identify(path))
+		}
+	}
+	return own, mounts
+}
+
+func isBelow(path string, roots []directory) bool {
+	root := rootOf(part{Path: path}, roots)
+	return root.Path != "" && root.Path != path
+}
+
+// mountsOf returns the mount points between some files and their roots.
+func mountsOf(files []part, roots []directory) (mounts []string) {
+	visited := map[string]bool{}
+	for _, f := range files {
+		if isRemote(f.Path) {
+			continue
+		}
+		for dir := filepath.Dir(f.Path); !visited[dir]; dir = filepath.Dir(dir) {
+			visited[dir] = true
+			// A directory that was deleted since the listing is on no device.
+			if isBelow(dir, roots) && !onOneDevice(dir, filepath.Dir(dir)) && idOf(dir) != 0 {
+				mounts = append(mounts, dir)
+			}
+		}
+	}
+	return mounts
+}
+
 func (d directory) contains(f part) bool {
 	below, err := filepath.Rel(d.Path, f.Path)
 	return err == nil && filepath.IsLocal(below) && !isRemote(f.Path)

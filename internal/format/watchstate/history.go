@@ -21,6 +21,8 @@ func RootOf(path string, id uint64, mount string) Root {
 type History struct {
 	Roots     []Root    `json:"roots,omitempty"`
 	Selection Selection `json:"selection"`
+	// Mounts are the paths of those Roots that are mount points below the source's own directories.
+	Mounts []string `json:"mounts,omitempty"`
 	// Prefixes are its directories as any version of the program has spelled them, the latest first.
 	Prefixes []string `json:"prefixes,omitempty"`
 	// Deselected has the encoded Fingerprints of the files that went out of sight when Selection changed.
