@@ -168,6 +168,12 @@ func (p *Pipeline) readChanges(source, sink *section) {
 		wanted := kind == createTable || p.behavior != "ignore" && (included == nil || slices.Contains(included, kind))
 		p.follows[kind] = wanted && !slices.Contains(excluded, kind)
 	}
+	for _, kind := range []string{dropTable, truncateTable} {
+		if p.behavior == "lenient" && p.follows[kind] && !slices.Contains(included, kind) {
+			p.Warnings = append(p.Warnings, "exclude.schema.changes replaces the default list of lenient, so "+kind+
+				" deletes the target's rows: add it to the list to keep them")
+		}
+	}
 }
 
 func (p *Pipeline) readEnds(source, sink *section) {

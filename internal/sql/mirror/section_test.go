@@ -56,6 +56,8 @@ func TestHarmlessOptionsAreAccepted(t *testing.T) {
 
 		toIceberg + fromMySQL + "  scan.startup.mode: INITIAL\n  connection.pool.size: 5":         1,
 		toIceberg + fromPostgres + "  heartbeat.interval: 9s\n  table-id.include-database: false": 1,
+		both + "  exclude.schema.changes: [drop.column]":                                          2,
+		both + "  exclude.schema.changes: [drop, truncate]":                                       0,
 		both + "  sink.compaction.enabled: true":                                                  1,
 		both + "pipeline:\n  name: shop\u00a0":                                                    1,
 		"\ufeff" + both + "pipeline:\n  name: 'my\u00a0shop' #\u00a0":                             0,
