@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/flink-go/flink-go/test/chaos/model"
 )
@@ -29,7 +30,11 @@ type edit func(*model.Job, *rand.Rand)
 
 // harmlessEdits keep the state and the results, also in a rollback.
 var harmlessEdits = []edit{
-	func(j *model.Job, rng *rand.Rand) { j.Layout = oneOf(rng, model.Original, model.Reordered) },
+	func(j *model.Job, rng *rand.Rand) {
+		if j.Layout < model.Renamed {
+			j.Layout = oneOf(rng, model.Original, model.Reordered)
+		}
+	},
 	func(j *model.Job, rng *rand.Rand) {
 		stage := &j.Stages[rng.IntN(len(j.Stages))]
 		stage.NewChain = !stage.NewChain
@@ -107,7 +112,13 @@ func mistake(wrong edit) func(*run, *job, *rand.Rand) error {
 			return errSkipped
 		}
 		next := edited(j.Job, rng, wrong)
-		if r.tryingUpgrade(j, next)() != nil {
+		err := r.tryingUpgrade(j, next)()
+		if err != nil && strings.Contains(err.Error(), `the tag state:"was=Count"`) { // The operator takes the advice.
+			next.Layout = model.Tagged
+			defer func() { j.previous = nil }() // That version lacks the tag for the way back.
+			return r.switchTo(j, next, r.tryingUpgrade(j, next))
+		}
+		if err != nil {
 			r.faults.Wait()
 		}
 		return r.await("operation", func() error {

@@ -59,3 +59,17 @@ func TestVerdictsOnExplain(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsAreTakenFromMessages(t *testing.T) {
+	for message, want := range map[string][]string{
+		"it waits (flink-go registry add jm1@a.example:6124, or replace)": {"registry", "add", "jm1@a.example:6124"},
+		"For that, run flink-go registry recover.\nTerm 3":                {"registry", "recover"},
+		"see flink-go list, or run flink-go registry recover on jm2":      {"registry", "recover"},
+		"the registry waits": nil,
+	} {
+		got := advisedCommand(message, "registry")
+		if !slices.Equal(got, want) {
+			t.Errorf("%q: got %q, want %q", message, got, want)
+		}
+	}
+}

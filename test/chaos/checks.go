@@ -102,31 +102,44 @@ func (r *run) checkOutput(j *job, reach int64) error {
 	return nil
 }
 
-type fileVersion struct {
-	path           string
+type outputFile struct {
 	size, modified int64
+	lines          []model.Line
 }
 
-// readOutput returns the lines of the files that exist now, so that one which is lost or changed later is noticed.
+// readOutput returns the committed lines. A file that a reader has seen must stay as it was: if its lines came back
+// under another name, that reader would count them twice. It may be missing from a power cut until the job recovers.
 func (j *job) readOutput() (all []model.Line, err error) {
 	paths, _ := filepath.Glob("shared/output/" + j.Name + "/part-*") // The pattern is valid.
-	files := map[fileVersion][]model.Line{}
-	for _, path := range paths {
+	for _, path := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(paths, maps.Keys(j.files))))) {
 		info, err := os.Stat(path)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("a committed file is gone: %w", err)
 		}
-		version := fileVersion{path, info.Size(), info.ModTime().UnixNano()}
-		lines, known := j.files[version]
-		if !known {
-			if lines, err = readLines(path); err != nil {
+		seen, known := j.files[path]
+		if seen.size != info.Size() || seen.modified != info.ModTime().UnixNano() {
+			lines, err := readLines(path)
+			if err != nil {
 				return nil, err
 			}
+			if known && !slices.Equal(lines, seen.lines) {
+				return nil, model.Violated("count", "%s has changed after its commit", path)
+			}
+			j.files[path] = outputFile{info.Size(), info.ModTime().UnixNano(), lines}
 		}
-		files[version], all = lines, append(all, lines...)
+		all = append(all, j.files[path].lines...)
 	}
-	j.files = files
 	return all, nil
+}
+
+// glanceAtOutput sees what is committed in the middle of faults, which may hide files for a while.
+func (r *run) glanceAtOutput() error {
+	for _, j := range r.jobs {
+		if _, err := j.readOutput(); isViolation(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 func readLines(path string) (lines []model.Line, err error) {
@@ -207,7 +220,7 @@ func (r *run) checkLeftovers() error {
 
 // checkLogs finds the crashes that a restart has covered up.
 func checkLogs() error {
-	found, err := exec.Command("grep", "-rEm1", "^(panic|fatal error): |runtime error: ", "logs").Output()
+	found, err := exec.Command("grep", "-rEm1", "(panic|fatal error): |runtime error: ", "logs").Output()
 	if len(found) > 0 {
 		return model.Violated("crash", "%.2000s", found)
 	}

@@ -106,10 +106,7 @@ func (r *run) listJobs() ([]listedJob, error) {
 	return overview.Jobs, err
 }
 
-type explanation struct {
-	Cause, Sentence string
-	ResumeFrom      string `json:"resume-from"`
-}
+type explanation struct{ Cause, Sentence string }
 
 func (r *run) explain(j *job) (e explanation, err error) {
 	err = r.get("/jobs/"+j.id+"/explain", &e)

@@ -46,8 +46,6 @@ execution.checkpointing.savepoint-dir: $SITE/shared/state/savepoints
 restart-strategy.type: fixed-delay
 restart-strategy.fixed-delay.attempts: 1000000
 restart-strategy.fixed-delay.delay: 2 s
-heartbeat.interval: 2 s
-heartbeat.timeout: $HEARTBEAT
 jobstore.max-capacity: 10
 metrics.reporter.prom.factory.class: prometheus
 `
@@ -89,8 +87,11 @@ func (r *run) startCluster() (err error) {
 		return err
 	}
 	err = r.site.Shell("mkdir conf logs local/certs local/tmp shared/state shared/output; sync shared")
-	text := strings.NewReplacer("$SITE", r.dir,
-		"$HEARTBEAT", fmt.Sprint(r.scaled(heartbeatTimeout).Milliseconds(), " ms")).Replace(configuration)
+	text := strings.ReplaceAll(configuration, "$SITE", r.dir)
+	if r.Mode != "explain" { // With short timeouts, jobs would leave most faults behind before the question.
+		text += fmt.Sprintf("heartbeat.interval: 2 s\nheartbeat.timeout: %d ms\n",
+			r.scaled(heartbeatTimeout).Milliseconds())
+	}
 	err = errors.Join(err, os.WriteFile("conf/config.yaml", []byte(text), 0o600))
 	for _, host := range r.site.Hosts {
 		err = errors.Join(err, r.addNode(host))

@@ -37,9 +37,15 @@ var faults = map[string]fault{
 	"kill-jobmanager":   {weight: 4, victims: aJobManager, inject: kill, survivable: true},
 	"kill-jobmanagers":  {weight: 1, victims: allJobManagers, inject: kill},
 
-	"freeze-worker": {weight: 2, victims: aTaskManager, inject: signalWorker(syscall.SIGSTOP), survivable: true},
-	"freeze-daemon": {weight: 3, victims: aHost, inject: freeze((*node).PID), survivable: true},
-	"freeze-host":   {weight: 2, victims: aHost, inject: freeze((*node).Processes), survivable: true},
+	"freeze-worker": {
+		weight: 2, victims: aTaskManager, inject: signalWorker(syscall.SIGSTOP), survivable: true, diagnosis: silence,
+	},
+	"freeze-daemon": {
+		weight: 3, victims: aHost, inject: freeze((*node).PID), survivable: true, diagnosis: silence,
+	},
+	"freeze-host": {
+		weight: 2, victims: aHost, inject: freeze((*node).Processes), survivable: true, diagnosis: silence,
+	},
 
 	"cut-link":      {weight: 3, victims: twoHosts, inject: cut, diagnosis: network},
 	"cut-data-link": {weight: 2, victims: twoTaskManagers, inject: cut, diagnosis: network},
@@ -51,6 +57,7 @@ var faults = map[string]fault{
 	"full-shared-disk": {weight: 2, victims: allHosts, inject: fillSharedDisk, diagnosis: noSpace},
 	"slow-disk":        {weight: 2, victims: aHost, inject: onSync("delay_enter=3s"), diagnosis: slowStorage},
 	"failing-disk":     {weight: 2, victims: aHost, inject: onSync("error=EIO"), diagnosis: ioError},
+	"flaky-disk":       {weight: 1, victims: aHost, inject: onSync("error=EIO:when=2+2")},
 	"missing-mount":    {weight: 3, victims: aHost, inject: hideMount, diagnosis: noMount},
 
 	"power-cut-host": {weight: 2, victims: aHost, inject: cutPower, alone: true, survivable: true},

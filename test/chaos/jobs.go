@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/flink-go/flink-go/test/chaos/model"
 )
@@ -27,7 +28,7 @@ type job struct {
 	stoppedInCalm bool // all its subscribers were connected at the stop
 	proven        bool // it has passed a check since it started
 
-	files     map[fileVersion][]model.Line
+	files     map[string]outputFile // all that were ever seen, by their paths
 	committed int
 }
 
@@ -50,7 +51,7 @@ func (r *run) drawJob(prefix string, publisher *job, rng *rand.Rand) *job {
 		Name: name, Outside: filepath.Join(r.dir, outsideFile), Output: filepath.Join(r.dir, "shared/output", name),
 		First: r.outside.head(), FlakyCommits: rng.IntN(4) == 0,
 	}}
-	j.settings = drawSettings(rng)
+	j.settings, j.files = drawSettings(rng), map[string]outputFile{}
 	if publisher != nil {
 		j.Subscribe, j.Delivery = publisher.Name, oneOf(rng, "exactly-once", "exactly-once", "exactly-once-committed")
 	}
@@ -181,16 +182,13 @@ func (r *run) end(j *job, state string, try func() error) error {
 
 // setAside notes that a job has ended, and will resume from the snapshot that explain advises.
 func (r *run) setAside(j *job, rng *rand.Rand) error {
-	err := r.await("remedy", func() error {
-		e, err := r.explain(j)
-		j.resumeFrom = e.ResumeFrom
-		if err == nil && e.ResumeFrom == "" {
-			return fmt.Errorf("explain names nothing to resume %s from: %s", j, e.Sentence)
-		}
+	advice, err := r.awaitAdvice("run -s", "explain", j.id)
+	if err != nil {
 		return err
-	})
+	}
+	j.resumeFrom = strings.Trim(advice[len(advice)-1], "'")
 	j.id, j.formerIDs, j.parallelism = "", append(j.formerIDs, j.id), 1+rng.IntN(maxParallelism)
-	return err
+	return nil
 }
 
 func (r *run) savepoints(id string) string {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -63,10 +62,14 @@ func wipe(nodes []*node, joins bool) (err error) {
 	return err
 }
 
-// rejoin gives a JobManager an empty disk, and repeats a command until it is a member again.
-func (r *run) rejoin(n *node, args ...string) error {
+// rejoin gives a JobManager an empty disk, and repeats the advised command until it is a member again.
+func (r *run) rejoin(n *node, words string, question ...string) error {
 	nodes := []*node{n}
 	if err := r.whileStopped(nodes, syscall.SIGKILL, func() error { return wipe(nodes, true) }); err != nil {
+		return err
+	}
+	args, err := r.awaitAdvice(words, question...)
+	if err != nil {
 		return err
 	}
 	return r.await("remedy", func() error {
@@ -82,8 +85,8 @@ func (r *run) rejoin(n *node, args ...string) error {
 }
 
 func (r *run) replaceMember(rng *rand.Rand) error {
-	n := oneOf(rng, r.jobManagers...)
-	return r.rejoin(n, "registry", "replace", n.Name)
+	nodes := shuffled(rng, r.jobManagers)
+	return r.rejoin(nodes[0], "registry replace", "registry", "members", "-m", nodes[1].Name+":8081")
 }
 
 func (r *run) readmitMember(rng *rand.Rand) error {
@@ -103,7 +106,7 @@ func (r *run) readmitMember(rng *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	return r.rejoin(n, "registry", "add", fmt.Sprintf("%s@%[1]s:6124", n))
+	return r.rejoin(n, "registry add", statusOn(n)...)
 }
 
 // recoverQuorum loses the disks of two JobManagers. It settles first, because the manual lets a survivor that has
@@ -114,7 +117,7 @@ func (r *run) recoverQuorum(rng *rand.Rand) error {
 	}
 	survivor := oneOf(rng, r.jobManagers...)
 	lost := slices.DeleteFunc(slices.Clone(r.jobManagers), func(n *node) bool { return n == survivor })
-	return r.rebuildRegistry(lost, survivor, "registry", "recover")
+	return r.rebuildRegistry(lost, survivor, "registry recover")
 }
 
 // restoreBackup loses the disks of all JobManagers, some checkpoints after a backup.
@@ -128,14 +131,23 @@ func (r *run) restoreBackup(rng *rand.Rand) error {
 		return err
 	}
 	r.pause(between(rng, 0, 6*time.Second))
-	return r.rebuildRegistry(r.jobManagers, oneOf(rng, r.jobManagers...), "registry", "restore", backup)
+	return r.rebuildRegistry(r.jobManagers, oneOf(rng, r.jobManagers...), "registry restore", backup)
 }
 
-func (r *run) rebuildRegistry(lost []*node, on *node, args ...string) error {
-	err := r.whileStopped(r.jobManagers, syscall.SIGKILL, func() error {
-		if err := wipe(lost, false); err != nil {
-			return err
+// rebuildRegistry starts JobManagers with empty disks. Each must advise the command that then runs on one of them.
+func (r *run) rebuildRegistry(lost []*node, on *node, words string, files ...string) error {
+	var args []string
+	err := r.whileStopped(r.jobManagers, syscall.SIGKILL, func() error { return wipe(lost, false) })
+	for _, n := range r.jobManagers {
+		if err == nil {
+			args, err = r.awaitAdvice(words, statusOn(n)...)
 		}
+	}
+	if err != nil {
+		return err
+	}
+	args = append(args, files...)
+	err = r.whileStopped(r.jobManagers, syscall.SIGTERM, func() error {
 		ctx, cancel := context.WithTimeout(r.ctx, r.scaled(patience))
 		defer cancel()
 		out, err := r.commandOn(ctx, on, args...).CombinedOutput()

@@ -140,6 +140,11 @@ func (r *run) operate(step history.Step) error {
 	}
 	rng := step.Rand()
 	r.pause(r.scaled(between(rng, 0, 2*time.Second)))
+	if r.faulty.Load() {
+		if err := r.glanceAtOutput(); err != nil {
+			return err
+		}
+	}
 	r.log("%s", step)
 	return operations[step.Kind].do(r, rng)
 }

@@ -19,12 +19,13 @@ type diagnosis struct {
 
 const (
 	storageCauses = "checkpoint-storage checkpoint-io slot-failure"
-	networkCauses = "unreachable-source slot-failure"
+	networkCauses = "unreachable-source slot-failure unresponsive"
 )
 
 var (
 	noTaskManagers  = diagnosis{`TaskManager`, "missing-slots"}
 	network         = diagnosis{`(cannot|not) (be )?(reach|connect)|unreachable|network|firewall`, networkCauses}
+	silence         = diagnosis{`frozen|does not answer`, "unresponsive"}
 	noSpace         = diagnosis{`no space left|disk is full`, storageCauses}
 	slowStorage     = diagnosis{`\bstorage\b|\bdisk\b|writing state|s to write|\bSync\b`, storageCauses + " slow-sink"}
 	ioError         = diagnosis{`input/output error`, storageCauses}

@@ -124,7 +124,13 @@ func number(in keyed, j model.Job) *stream.Stream[model.Line] {
 	type original struct{ Count, Spare int64 }
 	type reordered struct{ Spare, Count int64 }
 	type renamed struct{ Total, Spare int64 }
+	type tagged struct {
+		Total int64 `state:"was=Count"`
+		Spare int64
+	}
 	switch j.Layout {
+	case model.Tagged:
+		return numberWith(in, j, func(s *tagged) *int64 { return &s.Total })
 	case model.Reordered:
 		return numberWith(in, j, func(s *reordered) *int64 { return &s.Count })
 	case model.Renamed:

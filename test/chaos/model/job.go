@@ -88,4 +88,5 @@ const (
 	Original Layout = iota
 	Reordered
 	Renamed // has another name for a field, and no tag that says so
+	Tagged  // has that name, and the tag
 )
