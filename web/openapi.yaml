@@ -1432,7 +1432,7 @@ components:
             small-buffers, checkpoint-io, checkpoint-failure, checkpoint-stuck, idle-source, busy-source, busy-vertex, slot-failure, late-records,
             skipped-records, missing-publisher, missing-subscriber, pipeline-buffer-full, growing-lag, no-input, no-output, watermark-stalled, stalled, unknown,
             blocked, low-memory, open-transaction, unreachable-source, checkpoint-storage, dead-letters, checkpoints-off,
-            unreachable-model, slow-model]
+            unreachable-model, slow-model, unresponsive]
         health: {$ref: "#/components/schemas/Health"}
         application: {$ref: "#/components/schemas/Application"}
         autoscaler: {$ref: "#/components/schemas/Autoscaling"}

@@ -42,6 +42,28 @@ func TestNoCauseIsNamedWithoutEvidence(t *testing.T) {
 			hangs(f)
 			f.Vertices[0].Operators[0].Subscription = &Subscription{Topic: "orders"}
 		}, MissingPublisher, "its publisher is gone", "storage"},
+		"a checkpoint waits for a frozen worker": {func(f *Facts) {
+			hangs(f)
+			f.Silences = []Silence{{TaskManager: "tm1", Worker: true, Since: now - 20_000}}
+		}, Unresponsive, "worker process on TaskManager tm1 has not answered for 20s", "storage"},
+		"a restart waits for a silent TaskManager": {func(f *Facts) {
+			f.Status, f.Failure = core.JobRestarting, "timeout"
+			f.Silences = []Silence{{TaskManager: "tm1", Since: now - 9000}, {TaskManager: "tm2", Since: now - 30_000}}
+		}, Unresponsive, "TaskManager tm2 does not answer", "tm1"},
+		"an error has its cause in the second line": {func(f *Facts) {
+			f.Status, f.Failure = core.JobRestarting, "failed to connect:\n\tdb:5432: timeout\ngoroutine 1"
+		}, Failures, "connect: db:5432: timeout", "goroutine"},
+		"a sink opens again after a failure": {func(f *Facts) {
+			f.Failure, f.FailedAt, f.Vertices[2].Subtasks[0].Starting = "status 429", now-9000, "INITIALIZING"
+		}, Starting, "failed 9s ago: status 429", "Nothing holds"},
+		"a source that keeps timing out completes checkpoints": {func(f *Facts) {
+			f.Restarts, f.Failure, f.FailedAt, f.FailedBefore = 3, "timeout", now-19_000, now-50_000
+			f.Checkpoint = &Checkpoint{ID: 9, Trigger: now - 1000}
+			each(f, func(t *Subtask) { t.InputAt, t.RecordsIn = 0, 0 }, 0)
+		}, Failures, "timeout", "No source"},
+		"a checkpoint has just completed on a slow registry": {func(f *Facts) {
+			f.Checkpoint = &Checkpoint{ID: 9, Trigger: now - 15_000, Duration: 15_000, Completing: 14_000}
+		}, CheckpointIO, "disk of each JobManager", "Nothing holds"},
 		"a part of a topic still arrives": {func(f *Facts) {
 			f.Vertices[0].Operators[0].Subscription = &Subscription{Topic: "orders", Publisher: "shop"}
 		}, MissingPublisher, "cannot read all", "has read nothing"},

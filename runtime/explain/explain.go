@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -54,6 +55,7 @@ const (
 	OpenTransaction   Cause = "open-transaction" // a source waits for a producer's open transaction
 	UnreachableSource Cause = "unreachable-source"
 	CheckpointStorage Cause = "checkpoint-storage" // the storage does not respond
+	Unresponsive      Cause = "unresponsive"       // a TaskManager or a worker process does not answer
 
 	DeadLetters    Cause = "dead-letters"
 	CheckpointsOff Cause = "checkpoints-off" // checkpoints are disabled, but a sink needs them to commit
@@ -76,7 +78,8 @@ func (c Cause) Health() string {
 	case Failures, CheckpointFailure, SlotFailure, LowMemory:
 		return "failing"
 	case MissingSlots, MissingPublisher, MissingSubscriber, PipelineBufferFull, CheckpointsOff, UnreachableModel,
-		CheckpointStuck, IdleSource, WatermarkStalled, Blocked, OpenTransaction, UnreachableSource, CheckpointStorage:
+		CheckpointStuck, IdleSource, WatermarkStalled, Blocked, OpenTransaction, UnreachableSource, CheckpointStorage,
+		Unresponsive:
 		return string(Stalled)
 	default:
 		return "slow"
@@ -115,6 +118,8 @@ const (
 
 	idleAfter = 5 * time.Second // time without records after which a source counts as idle
 	longWrite = time.Second     // time from which writing a checkpoint counts as slow
+	// longCompletion is that time for the JobManager's part.
+	longCompletion = 3 * time.Second
 	// A checkpoint is stuck if it is in progress for longer than the interval, clamped to these bounds.
 	minStuck, maxStuck = 10 * time.Second, time.Minute
 )
@@ -164,10 +169,13 @@ func Explain(f *Facts) Finding { return Findings(f)[0] }
 func Findings(f *Facts) []Finding { return withScheduling(f, withOutages(f, findings(f))) }
 
 func findings(f *Facts) []Finding {
+	all := silences(f)
 	if found, ok := status(f); ok {
-		return []Finding{found}
+		return append(all, found)
 	}
-	var all []Finding
+	if len(all) > 0 { // The other checks would draw conclusions from outdated metrics.
+		return all
+	}
 	for _, check := range []func(*Facts) (Finding, bool){
 		publisher, unreachableSource, silentModel, pipelineBuffer, blocked, dropping, rejecting, failedCheckpoint,
 		lowMemory, openTransaction, checkpointsOff, bottleneck, exchange, eventTime, stuck, slowCheckpoint,
@@ -236,7 +244,7 @@ func (f *Facts) keepsFailing() bool {
 	c := f.Checkpoint
 	commits := c != nil && c.Failed == "" && c.Trigger > f.FailedAt
 	commits = commits || c != nil && c.Failed != "" && f.LastCompleted > f.FailedAt // It has another trouble now.
-	if f.Unchanged && f.FailedAt-f.FailedBefore < 2*time.Minute.Milliseconds() {
+	if (f.Unchanged || f.input().at == 0) && f.FailedAt-f.FailedBefore < 2*time.Minute.Milliseconds() {
 		commits = false
 	}
 	repeats := f.Restarts > 2 || f.FailedBefore > 0 && f.FailedAt-f.FailedBefore < time.Minute.Milliseconds()
@@ -270,14 +278,20 @@ func starting(f *Facts) (Finding, bool) {
 		found.Sentence += ", and the job waits for " + f.Waiting
 	}
 	found.Sentence += "."
+	if f.ago(f.FailedAt) < time.Minute {
+		found.Sentence += lastFailure(f)
+	}
 	return found, true
 }
 
-// firstLine returns the first line of s. A long one loses its middle, because the cause comes last, after the names of
-// tasks and files.
+// announcement matches the end of a line whose cause follows in the next.
+var announcement = regexp.MustCompile(`: *\n\s*`)
+
+// firstLine returns the first line of s, with those that it announces. A long one loses its middle, because the cause
+// comes last, after the names of tasks and files.
 func firstLine(s string) string {
 	const half = 500
-	line, _, more := strings.Cut(s, "\n")
+	line, _, more := strings.Cut(announcement.ReplaceAllString(s, ": "), "\n")
 	if len(line) > 2*half {
 		line = clip.Prefix(line, half) + " … " + line[len(clip.Prefix(line, len(line)-half)):]
 	}
@@ -527,6 +541,12 @@ func slowCheckpoint(f *Facts) (Finding, bool) {
 		return Finding{}, false
 	}
 	w := c.Slowest
+	if c.Completing >= max(longCompletion.Milliseconds(), c.Interval/2, w.Writing) {
+		return Finding{Cause: CheckpointIO, Vertex: -1, Subtask: -1, Metric: "lastCheckpointDuration",
+			Value: float64(c.Duration), Since: c.Trigger, Sentence: fmt.Sprintf(
+				"Checkpoint %d completed only %s after all subtasks had written it. Check the disk of each "+
+					"JobManager, and the checkpoint storage.", c.ID, millis(c.Completing))}, true
+	}
 	if w.Vertex < 0 || w.Writing <= w.Waiting || w.Writing < max(longWrite.Milliseconds(), c.Interval/2) {
 		return Finding{}, false
 	}

@@ -29,8 +29,10 @@ type Facts struct {
 	Unchanged           bool  // the job is equal to that checkpoint, and so takes no periodic ones
 	StateBytes          int64 // of that checkpoint
 	FailedCheckpoints   int
+	FailedInARow        int // checkpoints that have failed since the latest completed one
 	CheckpointDirectory string
 	Outages             []Outage
+	Silences            []Silence
 	BlockedTaskManagers []BlockedTaskManager
 }
 
@@ -138,6 +140,8 @@ type Checkpoint struct {
 	Slowest  Writer // the subtask that has taken longest
 	Failed   string // why the latest attempt failed, if no checkpoint was completed since
 	WaitsFor string // subtasks that have not acknowledged it, if it is in progress
+
+	Completing int64 // the time from the last acknowledgment until it was complete
 }
 
 // Writer is a subtask's part in a checkpoint.

@@ -1,6 +1,7 @@
 package taskexecutor
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/runtime/metrics"
 )
 
 // The reports of a busy worker come with each heartbeat. One that rests is only pinged, with rarer heartbeats, and
@@ -37,6 +39,18 @@ type workerMetrics struct {
 	tasks   func() []*pb.MetricGroup
 	at      time.Time // of tasks
 	resting bool      // so no heartbeat has renewed tasks since
+	// silentSince is when the worker began to miss requests. It is zero if it has answered the last one.
+	silentSince time.Time
+}
+
+// processWithSilence adds what a worker cannot report itself. A duration does not depend on this machine's clock.
+func (m *workerMetrics) processWithSilence() *pb.MetricGroup {
+	if m.silentSince.IsZero() {
+		return m.process
+	}
+	g := proto.CloneOf(m.process)
+	g.Metrics = append(g.Metrics, metrics.Gauge("unansweredMillis", float64(time.Since(m.silentSince).Milliseconds())))
+	return g
 }
 
 // rests is safe from any goroutine. w may be nil.
@@ -64,14 +78,14 @@ func (w *workerEntry) report(ctx context.Context, ping bool, timeout time.Durati
 		m = *last
 	}
 	if err != nil {
-		r = nil
+		r, m.silentSince = nil, cmp.Or(m.silentSince, time.Now())
 		if m.resting { // It may hang, which the next heartbeats find out.
 			m.resting = false
 			defer w.Stirred()
 		}
 	}
 	if r.GetProcess() != nil { // otherwise keep the metrics of the previous report
-		m.process = r.GetProcess()
+		m.process, m.silentSince = r.GetProcess(), time.Time{}
 		if !ping || len(r.GetMetrics()) > 0 {
 			m.at, m.resting, m.tasks = time.Now(), r.GetResting(), sync.OnceValue(func() []*pb.MetricGroup {
 				var d pb.MetricDump
@@ -132,7 +146,8 @@ func (t *TaskExecutor) Metrics(of func(core.JobID) bool) []*pb.MetricGroup {
 	var groups []*pb.MetricGroup
 	for _, w := range *all {
 		if m := w.metrics.Load(); m != nil {
-			if groups = append(groups, m.process); of(w.job.id) {
+			groups = append(groups, m.processWithSilence())
+			if of(w.job.id) {
 				groups = append(groups, m.tasks()...)
 			}
 		}

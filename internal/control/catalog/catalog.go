@@ -107,7 +107,7 @@ type Run struct {
 	// Since is the time of the table's rows in milliseconds, while its job does not follow the input.
 	Since   int64  `json:"since,omitempty"`
 	Failing string `json:"failing,omitempty"` // the failure after which the job restarts again and again
-	// CutOff names the input that the running job has not reached since CutOffSince.
+	// CutOff completes a sentence about a running job that has not followed its input since CutOffSince.
 	CutOff      string `json:"cutOff,omitempty"`
 	CutOffSince int64  `json:"cutOffSince,omitempty"`
 }

@@ -55,9 +55,7 @@ func (r *Run) Trouble() string {
 		return "keeps failing"
 	case r.Since != 0:
 		return "is restarting"
-	case r.CutOff != "":
-		return "is cut off from " + r.CutOff
 	default:
-		return ""
+		return r.CutOff
 	}
 }

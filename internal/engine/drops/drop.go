@@ -32,7 +32,8 @@ var dropTexts = map[Reason]struct{ what, cause string }{
 	Late: {"dropped %d late record%s", "the input is more out of order than the watermark strategy allows, " +
 		"one timestamp was far ahead, or an idle split resumed: see OutOfOrder, MaxAhead and Idle, or WATERMARK in SQL"},
 	LateFuture: {"dropped %d late record%s", "a record with a timestamp in the future advanced the watermark: " +
-		"correct the timestamps or set MaxAhead in the watermark strategy"},
+		"correct the timestamps or set MaxAhead in the watermark strategy; in SQL, compute the WATERMARK from " +
+		"LEAST(time_column, CURRENT_TIMESTAMP)"},
 	Unfired: {"dropped %d unfired record%s", "a window or the input ended before the trigger fired again: " +
 		"EarlyTrigger also fires at the end"},
 	Unassigned: {"dropped %d record%s outside all windows",

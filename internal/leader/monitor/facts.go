@@ -3,8 +3,10 @@ package monitor
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +26,7 @@ func (m *Monitor) Facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.
 	if j.Failure != nil {
 		f.Failure, f.FailedAt = j.Failure.Message, j.Failure.At
 	}
-	if len(j.Exceptions) > 1 && j.Exceptions[0].Message == j.Exceptions[1].Message {
+	if len(j.Exceptions) > 1 && sameFailure(j.Exceptions[0].Message, j.Exceptions[1].Message) {
 		f.FailedBefore = j.Exceptions[1].At
 	}
 	if j.Status == core.JobRestarting { // Its checkpoints explain nothing, but it still has the state of the latest.
@@ -32,10 +34,14 @@ func (m *Monitor) Facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.
 			f.LastCompleted, f.StateBytes = latestCompleted(all)
 		}
 	}
-	if j.Graph == nil || len(j.Graph.Vertices) != len(j.Vertices) || j.Status != core.JobRunning {
+	if j.Graph == nil || len(j.Graph.Vertices) != len(j.Vertices) || j.Status.Terminal() {
 		return f
 	}
 	all := m.fetcher.current(ctx, j)
+	f.Silences = silences(all, j, f.Now)
+	if j.Status != core.JobRunning {
+		return f
+	}
 	labels, titles := labelsOf(j.Graph), VertexTitles(Operators(j.Graph))
 	f.Vertices = make([]explain.Vertex, len(j.Vertices))
 	for i := range j.Vertices {
@@ -79,6 +85,38 @@ func (m *Monitor) Facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.
 	}
 	m.checkpointFacts(ctx, j, f)
 	return f
+}
+
+// localPort matches the part of a network error that differs with each connection.
+var localPort = regexp.MustCompile(`:\d+->`)
+
+func sameFailure(a, b string) bool {
+	return localPort.ReplaceAllString(a, "") == localPort.ReplaceAllString(b, "")
+}
+
+// silences returns the processes that do not answer, of those that a subtask of the job still runs in.
+func silences(all *Metrics, j *scheduler.ArchivedJob, now int64) (found []explain.Silence) {
+	used := map[string]bool{}
+	for i := range j.Vertices {
+		for _, a := range CurrentAttempts(&j.Vertices[i]) {
+			if !a.State.Terminal() {
+				used[string(a.Resource)] = true
+			}
+		}
+	}
+	for _, tm := range all.unanswered {
+		if used[tm.GetResourceId()] {
+			found = append(found, explain.Silence{TaskManager: tm.GetResourceId(), Since: tm.GetLastHeartbeatMillis()})
+		}
+	}
+	for _, tm := range slices.Sorted(maps.Keys(used)) {
+		worker := all.Worker(tm, j.ID)
+		if worker != nil && worker.Values["unansweredMillis"] > 0 {
+			since := now - int64(worker.Values["unansweredMillis"])
+			found = append(found, explain.Silence{TaskManager: tm, Worker: true, Since: since})
+		}
+	}
+	return found
 }
 
 // taskManagerFacts adds the blocked TaskManagers to f, and returns the number of cores of each TaskManager.
@@ -183,12 +221,15 @@ func (m *Monitor) checkpointFacts(ctx context.Context, j *scheduler.ArchivedJob,
 		f.CheckpointEvery = (all.Config.Interval + all.Config.MinPause).Milliseconds()
 	}
 	interval, nobody := all.Config.Interval.Milliseconds(), explain.Writer{Vertex: -1, Subtask: -1}
+	latest := all.Latest.Completed
 	for _, c := range all.History { // the newest comes first
+		if c.Status == core.CheckpointFailed && c.Format == "" && (latest == nil || c.ID > latest.ID) {
+			f.FailedInARow++
+		}
 		if c.Status == core.CheckpointInProgress {
 			f.Pending = &explain.Checkpoint{ID: c.ID, Trigger: c.Trigger, Duration: f.Now - c.Trigger, Interval: interval, Slowest: nobody, WaitsFor: strings.Join(c.WaitsFor, ", ")}
 		}
 	}
-	latest := all.Latest.Completed
 	f.LastCompleted, f.StateBytes = latestCompleted(all)
 	f.Unchanged = latest != nil && all.IdleSince != 0
 	// A savepoint may fail for reasons of its own, such as a wrong target directory.
@@ -201,6 +242,10 @@ func (m *Monitor) checkpointFacts(ctx context.Context, j *scheduler.ArchivedJob,
 	}
 	c := &explain.Checkpoint{ID: latest.ID, Trigger: latest.Trigger, Duration: latest.Duration, Interval: interval, Slowest: nobody}
 	f.Checkpoint = c
+	// The one before a rescale or an upgrade may have waited for a publisher.
+	if latest.LatestAck > 0 && (all.Latest.Restored == nil || all.Latest.Restored.ID < latest.ID) {
+		c.Completing = latest.Trigger + latest.Duration - latest.LatestAck
+	}
 	one, err := ReadCheckpoints[core.CheckpointStats](ctx, m.cfg.Dispatcher, j.ID, latest.ID)
 	if err != nil {
 		return

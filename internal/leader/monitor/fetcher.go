@@ -40,9 +40,10 @@ const fetchTimeout = 3 * time.Second
 
 // Metrics are metrics by what they are about.
 type Metrics struct {
-	processes map[string]*Set // by TaskManager
-	workers   map[workerKey]*Set
-	tasks     map[taskKey]*measuredTask
+	processes  map[string]*Set // by TaskManager
+	workers    map[workerKey]*Set
+	tasks      map[taskKey]*measuredTask
+	unanswered []*pb.TaskManagerInfo
 }
 
 type taskKey struct{ job, vertex, subtask string }
@@ -158,6 +159,9 @@ func (f *fetcher) within(
 	asked.Wait()
 	for i, d := range dumps {
 		m.add(all[i].GetResourceId(), d)
+		if d == nil {
+			m.unanswered = append(m.unanswered, all[i])
+		}
 	}
 	kept.last, kept.at = m, f.now()
 	if job == (core.JobID{}) {

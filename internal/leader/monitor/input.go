@@ -11,11 +11,14 @@ import (
 // cutOffAfter is how long a job may miss its input, as while its publisher moves, before it counts as cut off.
 const cutOffAfter = 10 * time.Second
 
-// Input says whether the sources of a job reach what they read.
+// failsAgainWithin is how long a source may seem idle while it waits for the timeout that has failed it before.
+const failsAgainWithin = time.Minute
+
+// Input says whether the results of a job follow its input.
 type Input struct {
 	// Known is false until the samples show either that they do, or that they have long failed to.
 	Known bool
-	// Lost names what they do not reach, or is "".
+	// Lost completes a sentence about a job whose results do not, or is "".
 	Lost string
 	// Since is the time of the first sample that has shown the loss, in Unix milliseconds.
 	Since int64
@@ -30,28 +33,37 @@ func (m *Monitor) Input(job core.JobID) Input {
 
 // after returns what is known after another sample.
 func (in Input) after(f *explain.Facts) Input {
-	measured := len(f.Vertices) > 0
+	measured, hasRead, lost := len(f.Vertices) > 0, false, ""
 	for _, v := range f.Vertices {
 		for _, t := range v.Subtasks {
 			measured = measured && (t.Finished || t.Measured > 0)
+			hasRead = hasRead || t.Finished || t.InputAt > 0
 		}
 		for _, op := range v.Operators {
-			lost := lostInput(&op)
-			if lost != "" {
-				since := cmp.Or(in.Since, f.Now)
-				return Input{Known: f.Now-since >= cutOffAfter.Milliseconds(), Lost: lost, Since: since}
-			}
+			lost = cmp.Or(lost, lostInput(&op))
 		}
 	}
-	return Input{Known: measured}
+	switch {
+	case lost != "":
+	case len(f.Silences) > 0:
+		lost = "waits for a process on TaskManager " + f.Silences[0].TaskManager + " that does not answer"
+	case len(f.Outages) > 0 || f.FailedInARow > 1: // Readers see only what a checkpoint has.
+		lost = "cannot complete its checkpoints"
+	case !hasRead && f.FailedBefore > 0 && f.Now-f.FailedAt < failsAgainWithin.Milliseconds():
+		lost = "keeps failing"
+	default:
+		return Input{Known: measured}
+	}
+	since := cmp.Or(in.Since, f.Now)
+	return Input{Known: f.Now-since >= cutOffAfter.Milliseconds(), Lost: lost, Since: since}
 }
 
 func lostInput(op *explain.Operator) string {
 	switch {
 	case op.Subscription != nil && !op.Subscription.Connected:
-		return "the publisher of topic " + op.Subscription.Topic
+		return "is cut off from the publisher of topic " + op.Subscription.Topic
 	case op.Unreachable > 0 || op.FailingListings > 1:
-		return "the input of " + op.Name
+		return "is cut off from the input of " + op.Name
 	default:
 		return ""
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 func TestOnlyALastingLossCutsAJobOff(t *testing.T) {
-	const lost = "the publisher of topic orders"
+	const lost = "is cut off from the publisher of topic orders"
 	var in Input
 	for _, sample := range []struct {
 		at, measured int64
@@ -27,6 +27,29 @@ func TestOnlyALastingLossCutsAJobOff(t *testing.T) {
 		}})
 		if in != sample.want {
 			t.Errorf("at %d: got %+v, want %+v", sample.at, in, sample.want)
+		}
+	}
+}
+
+func TestWhatKeepsResultsFromFollowingTheInput(t *testing.T) {
+	const now = 100_000
+	reads := []explain.Vertex{{Subtasks: []explain.Subtask{{Measured: now, InputAt: now}}}}
+	for name, c := range map[string]struct {
+		facts explain.Facts
+		lost  bool
+	}{
+		"one aborted checkpoint":   {explain.Facts{FailedInARow: 1}, false},
+		"checkpoints fail":         {explain.Facts{FailedInARow: 2}, true},
+		"the storage is away":      {explain.Facts{Outages: []explain.Outage{{}}}, true},
+		"a worker is frozen":       {explain.Facts{Silences: []explain.Silence{{}}}, true},
+		"no record since it fails": {explain.Facts{FailedAt: now - 20_000, FailedBefore: 1}, true},
+		"it has long been idle":    {explain.Facts{FailedAt: now - 70_000, FailedBefore: 1}, false},
+		"it reads again":           {explain.Facts{FailedAt: now - 20_000, FailedBefore: 1, Vertices: reads}, false},
+	} {
+		c.facts.Now = now
+		got := Input{}.after(&c.facts)
+		if (got.Lost != "") != c.lost {
+			t.Errorf("%s: got %+v", name, got)
 		}
 	}
 }

@@ -9,8 +9,9 @@ import (
 )
 
 func TestATableThatIsCutOffIsStale(t *testing.T) {
-	const stale = "stale since 1970-01-01T00:00:05Z, because t is cut off from the topic"
-	lost := monitor.Input{Known: true, Lost: "the topic", Since: 5000}
+	const cause = "is cut off from the topic"
+	const stale = "stale since 1970-01-01T00:00:05Z, because t " + cause
+	lost := monitor.Input{Known: true, Lost: cause, Since: 5000}
 	table := &catalog.Table{
 		Definition: catalog.Definition{Name: "t"}, Run: catalog.Run{Job: core.JobID{1}, Directory: "d"},
 	}
@@ -20,11 +21,11 @@ func TestATableThatIsCutOffIsStale(t *testing.T) {
 		staleInput bool
 		want       string
 	}{
-		{"a short loss", monitor.Input{Lost: "the topic", Since: 5000}, false, ""},
+		{"a short loss", monitor.Input{Lost: cause, Since: 5000}, false, ""},
 		{"a table that it reads is the cause", lost, true, ""},
 		{"a long loss", lost, false, stale},
 		{"a new leader has no sample", monitor.Input{}, false, stale},
-		{"it has seen the loss too", monitor.Input{Known: true, Lost: "the topic", Since: 90000}, false, stale},
+		{"it has seen the loss too", monitor.Input{Known: true, Lost: cause, Since: 90000}, false, stale},
 		{"the input is back", monitor.Input{Known: true}, false, ""},
 	} {
 		j := job{exists: true, status: core.JobRunning, runs: true, input: look.input}
