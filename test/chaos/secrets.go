@@ -23,10 +23,15 @@ func (r *run) installFirstSecrets() error {
 		r.install("ca.pem", "new"), r.install("rest.token", "new"), r.install(ownCertificate, "new"))
 }
 
-// rotateSecrets replaces the CA, the certificates and the token by the steps of docs/security.md.
-func (r *run) rotateSecrets(*rand.Rand) error {
+// rotateSecrets replaces the CA, the certificates and at times the token by the steps of docs/security.md.
+func (r *run) rotateSecrets(rng *rand.Rand) error {
 	if err := errors.Join(os.RemoveAll("old"), os.Rename("new", "old"), r.makeSecrets()); err != nil {
 		return err
+	}
+	if rng.IntN(2) == 0 {
+		if err := r.site.Shell("cp old/rest.token new"); err != nil {
+			return err
+		}
 	}
 	for _, step := range []func() error{
 		func() error {
