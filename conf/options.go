@@ -279,6 +279,12 @@ var (
 	SecurityStorageRoots  = Option[[]string]{Key: "security.storage-roots", Type: list(), Optional: true, Doc: "Paths or URLs under which clients may access savepoints. Unset: any"}
 )
 
+// RaftSnapshotThreshold bounds the registry's log, which keeps half as many entries after a snapshot.
+var RaftSnapshotThreshold = Option[int]{
+	Key: "high-availability.raft.snapshot-threshold", Type: integer(16, infinite), Default: 8192,
+	Doc: "Changes of the registry after which it takes a snapshot and shortens its log",
+}
+
 // sections lists every option under the heading of its part of the reference page.
 func sections() []section {
 	return []section{
@@ -377,7 +383,7 @@ func sections() []section {
 			HighAvailabilityType, HighAvailabilityClusterID, HighAvailabilityStorageDir, HighAvailabilityTakeOverTimeout, HighAvailabilityOrphanTimeout,
 			HighAvailabilityStartEmpty, RegistryBackupInterval, RegistryBackupDir, RegistryBackupRetained,
 			RegistryBackupKeyFile,
-			RaftPeers, RaftID, RaftJoin, RaftDir, RaftPort, RaftBindHost, RaftBindPort,
+			RaftPeers, RaftID, RaftJoin, RaftDir, RaftPort, RaftBindHost, RaftBindPort, RaftSnapshotThreshold,
 		}},
 		{"Metrics and reporters", []definition{
 			MetricsReporters, MetricsReporter, MetricsQueryServicePort, MetricsFetcherUpdateInterval, MetricsLatencyInterval, MetricsLatencyGranularity, MetricsLatencyHistorySize, TracesReporters, TracesReporter,

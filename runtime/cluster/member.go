@@ -38,6 +38,8 @@ type MemberConfig struct {
 	Peers []conf.Peer
 	// Join makes the member wait to be added to an existing registry instead of bootstrapping one.
 	Join bool
+	// SnapshotThreshold is the number of log entries between two snapshots, or 0 for the default.
+	SnapshotThreshold int
 	// MayFound is called if the member has no registry yet. After an error, it must not create one.
 	MayFound func() error
 	// Listener accepts the other members' connections at Address. The member takes ownership of it, even after an
@@ -147,7 +149,7 @@ const singleMemberID = "jm1"
 
 // memberConfig adds the cluster ID, the peers and the Raft listener to cfg.
 func memberConfig(c *conf.Config, cfg MemberConfig) (MemberConfig, error) {
-	cfg.Cluster = conf.HighAvailabilityClusterID.Get(c)
+	cfg.Cluster, cfg.SnapshotThreshold = conf.HighAvailabilityClusterID.Get(c), conf.RaftSnapshotThreshold.Get(c)
 	if !c.HighlyAvailable() {
 		return cfg, nil
 	}

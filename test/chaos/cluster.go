@@ -27,6 +27,7 @@ const (
 const configuration = `high-availability.type: raft
 high-availability.cluster-id: chaos
 high-availability.raft.peers: jm1@jm1;jm2@jm2;jm3@jm3
+high-availability.raft.snapshot-threshold: 64
 jobmanager.bind-host: 0.0.0.0
 taskmanager.bind-host: 0.0.0.0
 rest.bind-address: 0.0.0.0

@@ -13,6 +13,7 @@ func Open(cfg cluster.MemberConfig) (cluster.Member, error) {
 		Listener: cfg.Listener, Address: cfg.Address, Join: cfg.Join, MayFound: cfg.MayFound, TLS: cfg.TLS,
 		RPCAddress: cfg.Lead.GetRpcAddress(), RESTAddress: cfg.Lead.GetRestAddress(),
 		Service: cfg.Service, Contender: cfg.Contender, Log: cfg.Log,
+		SnapshotEvery: uint64(cfg.SnapshotThreshold),
 	}
 	for _, p := range cfg.Peers {
 		c.Peers = append(c.Peers, node.Peer{ID: p.ID, Address: p.RaftAddress()})
