@@ -170,6 +170,9 @@ ui-check: ## web/ui/src type-checks, and web/ui/dist is what it makes, and small
 chaos: ## Generated operations and faults on real processes for ten minutes, or as the flags in CHAOS say (needs root)
 	go run ./test/chaos $(CHAOS)
 
+chaos-proof: ## Shows that the generated tests find known faults, all or those that match FAULTS (needs root)
+	go run ./test/chaos/proof -run '$(FAULTS)'
+
 chaos-pipeline: ## A publisher and its subscriber, killed 200 times for each delivery
 	TEST_SIZE=release go test -tags e2e -count 1 -timeout 60m -v -run '^TestPipelineKills' ./test/e2e
 
