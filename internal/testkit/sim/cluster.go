@@ -50,6 +50,14 @@ type Plan struct {
 	Adaptivity scheduler.Adaptivity // of all jobs
 	Absence    time.Duration        // a TaskManager that is killed is replaced up to so much later
 	Drains     int                  // a TaskManager is drained, and that is undone up to Absence later
+
+	Blackouts      Blackouts
+	RestoreAtOnce  int  // tasks; 0: the default
+	RestartAll     bool // a failure restarts all regions
+	NoRestartDelay bool
+	MoreRegions    int  // than two, in a job without a Program
+	EarlyFailures  bool // TaskFailures also strike tasks that initialize
+	VerifyOften    bool // all checkpoints are read whenever one is stored, and not only at faults
 }
 
 // DefaultPlan has a bit of everything, and enough slots when no more than one TaskManager is missing.
@@ -148,6 +156,7 @@ func Run(seed uint64, plan Plan) (Report, error) {
 		c.crash = &crasher{plan: *plan.Crash, tms: plan.TaskManagers, network: c.network, workers: map[string]*simulatedProcess{}, started: map[string]int{}}
 		c.wires.crash = c.crash
 	}
+	c.world.failsEarly = plan.EarlyFailures
 	c.clocks.rng = rand.New(rand.NewPCG(seed, 14))
 	c.revisions.jobManagers, c.revisions.taskManagers = plan.Revision, plan.Revision
 	c.revisions.agreed.Store(plan.Revision)
@@ -176,7 +185,7 @@ func (c *cluster) run() error {
 	} else {
 		for n := range c.plan.Jobs {
 			client := c.client(fmt.Sprintf("client%d", n))
-			job, b := c.world.job(n)
+			job, b := c.world.job(n, 1+c.plan.MoreRegions)
 			c.wg.Go(func() { c.submit(ctx, client, job, b) })
 		}
 	}
@@ -400,6 +409,14 @@ func (c *cluster) next(it *item) error {
 		return nil
 	}
 	c.jumpClock()
+	if c.plan.VerifyOften && it.step == Subsume {
+		if _, err := c.plan.Program.Disk.check(context.Background()); err != nil {
+			return err
+		}
+	}
+	if err := c.mayBlackOut(it.step); err != nil {
+		return err
+	}
 	what := "deliver"
 	dice := c.rng.IntN(1000)
 	switch {

@@ -11,6 +11,7 @@
 // script acts as the user. Committed output must be exact, every retained checkpoint restorable at any time, and no
 // other file left. TestShapes runs the generated jobs of internal/testkit/shapes. TestRefillsAndRollouts moves fixed,
 // adaptive and reactive jobs. With the seeded runtime, the wall clocks of the processes also differ and jump.
+// The tests named TestSwarm give each seed another mix of features and faults.
 //
 // A Crash kills a process at a given checkpoint step; TestCrashAtEveryCheckpointStep tries each.
 package sim

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -43,6 +44,7 @@ type exact struct {
 	bounded   bool
 	pebble    bool // state is on disk
 	jobs      []exactPhase
+	branch    *branch // nil: none
 }
 
 // exactPhase is one job of a run.
@@ -61,6 +63,9 @@ type exactPhase struct {
 	claim       bool // of what it starts from
 	after       time.Duration
 	rescale     int // parallelism that it is given while it runs; 0: none
+
+	rescaleAfter time.Duration // 0: soon after its start
+	allFormats   bool          // the requests include full checkpoints and native savepoints
 }
 
 func newExact(seed uint64, dir func() string) *exact {
@@ -210,8 +215,8 @@ func (x *exact) runJob(ctx context.Context, c *Client, i int, from string, last 
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for n := range p.requests {
-		after, savepoint := ms(x.rng, 1, 150), x.rng.IntN(2) == 0
-		wg.Go(func() { x.request(ctx, c, id, n, after, savepoint) })
+		after, in := ms(x.rng, 1, 150), x.drawRequest(id, n, p.allFormats)
+		wg.Go(func() { x.request(ctx, c, in, after) })
 	}
 	if p.rescale > 0 {
 		scaled, err := x.compile(i, p.rescale, from)
@@ -219,7 +224,7 @@ func (x *exact) runJob(ctx context.Context, c *Client, i int, from string, last 
 			return "", false, err
 		}
 		scaled.Job.ID = id
-		after := ms(x.rng, 1, 50)
+		after := cmp.Or(p.rescaleAfter, ms(x.rng, 1, 50))
 		wg.Go(func() {
 			time.Sleep(after)
 			// The job goes on, whether it succeeds or not.
@@ -330,15 +335,25 @@ func (x *exact) stopped(ctx context.Context, c *Client, job *graph.JobGraph) (ne
 	return latest.Path, false, err
 }
 
-// request is a checkpoint or savepoint that the user asks for while the job runs.
-func (x *exact) request(ctx context.Context, c *Client, id core.JobID, n int, after time.Duration, savepoint bool) {
-	time.Sleep(after)
+func (x *exact) drawRequest(id core.JobID, n int, allFormats bool) *pb.TriggerCheckpointRequest {
 	in := &pb.TriggerCheckpointRequest{JobId: id.Bytes(), TriggerId: fmt.Sprintf("%032x", 1000+n), Kind: "checkpoint"}
-	if savepoint {
+	savepoint, otherFormat := x.rng.IntN(2) == 0, allFormats && x.rng.IntN(2) == 0
+	switch {
+	case savepoint && otherFormat:
+		in.Kind, in.Format = "savepoint", "native"
+	case savepoint:
 		in.Kind = "savepoint"
+	default:
+		in.Full = otherFormat
 	}
+	return in
+}
+
+// request is a checkpoint or savepoint that the user asks for while the job runs.
+func (x *exact) request(ctx context.Context, c *Client, in *pb.TriggerCheckpointRequest, after time.Duration) {
+	time.Sleep(after)
 	// Whether it succeeds is not what is tested: the job may have ended.
-	if op, err := c.Checkpoint(ctx, in); err == nil && op.GetFailure() == nil && savepoint {
+	if op, err := c.Checkpoint(ctx, in); err == nil && op.GetFailure() == nil && in.GetKind() == "savepoint" {
 		x.keep(op.GetLocation())
 	}
 }
@@ -464,9 +479,13 @@ func (x *exact) compileWith(i, parallelism int, from string, sink stream.Sink[ex
 		}).UID("rows")
 		stream.To(rows, sink).UID("window sink")
 	}
+	x.branch.addTo(env, i, x.bounded)
 	sg, err := env.StreamGraph()
 	if err != nil {
 		return nil, err
+	}
+	if x.plan.RestartAll { // A program has its own default, which overrides that of the cluster.
+		sg.Config.Failover = "full"
 	}
 	compiled, err := graph.Translate(sg)
 	if err == nil {

@@ -56,6 +56,13 @@ func (c *cluster) lead() error {
 			Restart:            graph.RestartStrategy{Type: "fixed-delay", Attempts: 1000, Delay: restartDelay},
 			SlotRequestTimeout: 10 * time.Minute, SlotIdleTimeout: slotIdleTimeout,
 			HeartbeatInterval: heartbeatInterval, HeartbeatTimeout: heartbeatTimeout, RPCTimeout: jobCallTimeout}
+		config.RestoreAtOnce = c.plan.RestoreAtOnce
+		if c.plan.RestartAll {
+			config.Failover = "full"
+		}
+		if c.plan.NoRestartDelay {
+			config.Restart.Delay = 0
+		}
 		config.Adaptive = c.adaptivity(job).Enabled
 		if c.plan.Program != nil {
 			config.Storage, config.Checkpointing.Directory, config.Checkpointing.SavepointDir = files, checkpointDir, savepointDir

@@ -90,12 +90,19 @@ func (w *simWorker) Deploy(req *pb.SubmitTasksRequest) {
 				return
 			}
 			w.step(t, "runs", func() {
-				if w.move(t, core.ExecutionRunning, nil) {
+				if w.world.failsEarly && w.world.taskFails() {
+					w.fail(t)
+				} else if w.move(t, core.ExecutionRunning, nil) {
 					w.work(t, w.world.length())
 				}
 			})
 		})
 	}
+}
+
+func (w *simWorker) fail(t *simTask) {
+	cause := &pb.ErrorInfo{Message: "planned failure", Type: "sim.Failure", Kind: core.UserCode.String()}
+	w.move(t, core.ExecutionFailed, cause)
 }
 
 // work lets a running task go on for a number of steps, then end as the plan says.
@@ -105,7 +112,7 @@ func (w *simWorker) work(t *simTask, steps int) {
 		case steps > 0:
 			w.work(t, steps-1)
 		case w.world.taskFails():
-			w.move(t, core.ExecutionFailed, &pb.ErrorInfo{Message: "planned failure", Type: "sim.Failure", Kind: core.UserCode.String()})
+			w.fail(t)
 		default:
 			w.move(t, core.ExecutionFinished, nil)
 		}

@@ -14,6 +14,8 @@ import (
 
 // world is what the simulated tasks do, decided by the seed, and what they did.
 type world struct {
+	failsEarly bool // see Plan.EarlyFailures
+
 	mu       sync.Mutex
 	rng      *rand.Rand // of the tasks alone, so that the network's choices do not change theirs
 	graphs   map[core.JobID]*graph.JobGraph
@@ -94,8 +96,8 @@ func (w *world) allRun() bool {
 	return tasks > 0 && len(w.live) == tasks
 }
 
-// job makes a graph of two regions: a keyed one of three vertices and a single task by itself.
-func (w *world) job(n int) (*graph.JobGraph, []byte) {
+// job makes a graph with a keyed region of three vertices, and some regions of a single task.
+func (w *world) job(n, singles int) (*graph.JobGraph, []byte) {
 	record, err := operator.TypeOf[int64]()
 	if err != nil {
 		panic(err)
@@ -106,8 +108,8 @@ func (w *world) job(n int) (*graph.JobGraph, []byte) {
 		Inputs: []graph.StreamEdge{{Source: source, Strategy: graph.Hash}}}
 	sink := &graph.StreamNode{Index: 2, Kind: graph.Sink, Name: "sink", UID: "sink", Parallelism: 1, New: noop,
 		Inputs: []graph.StreamEdge{{Source: count, Strategy: graph.Rebalance}}}
-	alone := &graph.StreamNode{Index: 3, Kind: graph.Source, Name: "alone", UID: "alone", Parallelism: 1, Outputs: []operator.Type{record}, New: noop}
-	aside := &graph.StreamNode{Index: 4, Kind: graph.Sink, Name: "aside", UID: "aside", Parallelism: 1, New: noop,
+	alone := &graph.StreamNode{Index: 3, Kind: graph.Source, Name: "alone", UID: "alone", Parallelism: singles, Outputs: []operator.Type{record}, New: noop}
+	aside := &graph.StreamNode{Index: 4, Kind: graph.Sink, Name: "aside", UID: "aside", Parallelism: singles, New: noop,
 		Inputs: []graph.StreamEdge{{Source: alone, Strategy: graph.Forward}}}
 	c, err := graph.Translate(&graph.StreamGraph{Name: fmt.Sprintf("job %d", n), Config: graph.JobConfig{Parallelism: 1, Chaining: true, ObjectReuse: true, RuntimeMode: "STREAMING"},
 		Nodes: []*graph.StreamNode{source, count, sink, alone, aside}})
