@@ -13,6 +13,7 @@ import (
 func simulateIndependence(t *testing.T, seed uint64) {
 	simtest.Run(t, seed, func(t *testing.T) { simulateLateJoin(t, seed) })
 	simtest.Run(t, seed, func(t *testing.T) { simulateStop(t, seed) })
+	simtest.Run(t, seed, func(t *testing.T) { simulateTroubledJoin(t, seed) })
 }
 
 func (k *simTask) Watermark(ts int64) {
