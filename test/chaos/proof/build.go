@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -90,7 +91,9 @@ exec "${0%%/*}/../reverted/flink-go" "$@"
 func (w *workspace) buildReverted(ctx context.Context, undone string) (string, error) {
 	programs, err := w.once("reverted", func(path string) error {
 		o := overlay{map[string]string{}}
-		if err := w.addEdits(o); err != nil {
+		// The other faults would only make more packages compile again.
+		simulated := func(f fault) bool { _, ok := f.searches[0].(simulation); return ok }
+		if err := w.addEdits(o, slices.DeleteFunc(slices.Clone(reverted), simulated)); err != nil {
 			return err
 		}
 		return buildPrograms(ctx, ".", o, path)
@@ -115,15 +118,15 @@ func (w *workspace) buildSimulation(ctx context.Context, pkg string) (string, er
 		if err := errors.Join(err, json.Unmarshal(content, &o)); err != nil {
 			return err
 		}
-		if err := errors.Join(w.addEdits(o), o.write(path+".json")); err != nil {
+		if err := errors.Join(w.addEdits(o, reverted), o.write(path+".json")); err != nil {
 			return err
 		}
 		return command(ctx, ".", "go", "test", "-c", "-vet=off", "-tags=seeded", "-overlay", path+".json", "-o", path, pkg)
 	})
 }
 
-func (w *workspace) addEdits(o overlay) error {
-	files, err := editedFiles(w.root, reverted)
+func (w *workspace) addEdits(o overlay, faults []fault) error {
+	files, err := editedFiles(w.root, faults)
 	for file, text := range files {
 		o.Replace[file] = filepath.Join(w.dir, strings.ReplaceAll(file, "/", "_")+".txt")
 		err = errors.Join(err, os.WriteFile(o.Replace[file], []byte(text), 0o600))

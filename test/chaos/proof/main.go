@@ -45,7 +45,7 @@ func main() {
 
 func parseAndRun() error {
 	pattern := flag.String("run", "", "look only for the faults whose titles match this regular expression")
-	parallel := flag.Int("parallel", 3, "number of faults to look for at once")
+	parallel := flag.Int("parallel", 2, "number of faults to look for at once")
 	flag.Parse()
 	selected, err := regexp.Compile(*pattern)
 	if err != nil {

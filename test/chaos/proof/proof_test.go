@@ -65,7 +65,7 @@ func TestABareTimeoutIsNoFind(t *testing.T) {
 			t.Errorf("%q counts as %q, want %q", failure, got, want)
 		}
 	}
-	if exactlyOnce.judge("panic: test timed out after 1h0m0s\n", errors.New("exit status 2")).recognized {
+	if swarm.judge("panic: test timed out after 1h0m0s\n", errors.New("exit status 2")).recognized {
 		t.Error("a simulation that runs out of real time counts")
 	}
 }

@@ -12,32 +12,32 @@ var released = []fault{
 	{name: "a TaskManager with a full disk is kept", searches: histories("-rounds 20 -only lasting-full-disk", signs{
 		failure:  `lasting-full-disk.* progress: `,
 		timeline: `begins: \[tm\d\]\n.* ends\n.*registry status`,
-		logs:     `(?s)(RESTARTING[^\n]*no space left on device.*){10}`,
+		logs:     `(?s)(checkpoint aborted[^\n]*no space left on device.*){10}`,
 	}, 68)},
 	{name: "a rescale loses the order of a key", searches: histories("-rounds 3 -only rescale|burst", signs{
-		failure:  `^pub\d+: (order|state): key`,
+		failure:  `^[ps]ub\d+: (order|state): key`,
 		timeline: `flink-go rescale`,
-	}, 177)},
+	}, 256, 1248)},
 	{name: "a rescale misplaces a reinterpreted stream", searches: histories("-rounds 2 -only rescale|burst", signs{
 		failure: `progress: |operation: |jobs: `,
-		logs:    `ReinterpretAsKeyed`,
+		logs:    `the stream is not divided by this key`,
 	}, 11669, 5734)},
 	{name: "an upgrade drops a renamed field of state", searches: histories("-rounds 1 -only upgrade-renamed", signs{
 		failure:  `order: .* but was counted as 1$`,
 		timeline: `flink-go upgrade`,
 	}, 7)},
-	{name: "a dropped table stays a subscriber", searches: histories("-rounds 3 -only create-table|drop-table", signs{
+	{name: "a dropped table stays a subscriber", searches: histories("-rounds 4 -only create-table|drop-table", signs{
 		failure: `leftovers: .* still has the subscriber .*table\d+`,
-	}, 7)},
+	}, 460, 131)},
 	{name: "a subscriber is stuck without its publisher", searches: histories("-rounds 1 -only stop|rescale", signs{
-		failure:  `stop:\d+: operation: `,
-		timeline: `(?s)flink-go stop .*flink-go rescale .*flink-go stop .*pub\d+[^\n]*FINISHED`,
+		failure:  `(stop|rescale):\d+: operation: `,
+		timeline: `(?s)pub\d+ \(FINISHED\).*explain sub.*(may still roll back|does not answer)`,
 	}, 294)},
 	{name: "checkpoints complete on a disk that is not shared", searches: histories(
-		"-rounds 1 -only missing-mount|kill-taskmanagers", signs{
-			failure: `progress: |jobs: `,
-			logs:    `restor.*shared/state/checkpoints/.*no such file`,
-		}, 12455)},
+		"-rounds 1 -only missing-mount|rescale", signs{
+			failure: `progress: |operation: |jobs: `,
+			logs:    `subtasks restart.*shared/state/checkpoints/.*no such file`,
+		}, 5375, 164)},
 	{name: "a table is lost after a gap in its storage", searches: histories(
 		"-rounds 2 -only create-table|missing-mount|move-leader", signs{
 			failure:  `^table\d+: (progress|state): `,

@@ -4,10 +4,11 @@ const simPackage = "./internal/testkit/sim"
 
 // These have the seeds of the release size.
 var (
-	exactlyOnce = simulation{simPackage, "TestExactlyOnce", 1, 300}
-	upgrades    = simulation{simPackage, "TestUpgrades", 1, 100}
-	scheduling  = simulation{simPackage, "TestSeeds", 1, 300}
-	pipelines   = simulation{"./connectors/netty", "TestSimulatedPipelines", 1, 200}
+	swarm     = simulation{simPackage, "TestSwarm", 1, 100}
+	stops     = simulation{simPackage, "TestSwarmOfStops", 1, 100}
+	snapshots = simulation{simPackage, "TestSwarmOfSnapshots", 1, 100}
+	restarts  = simulation{simPackage, "TestSwarmOfRestarts", 1, 300}
+	pipelines = simulation{"./connectors/netty", "TestSimulatedPipelines", 1, 200}
 )
 
 // reverted are faults that were fixed before release 0.6.0. One that no search finds stays in the table.
@@ -15,7 +16,7 @@ var reverted = []fault{
 	{
 		name: "a full checkpoint deletes files that the next one needs", fix: "535b6d69",
 		edits:    []edit{{"runtime/checkpoint/progress.go", "own[0].Full {", "own[0].Full && !FAULT {"}},
-		searches: []search{exactlyOnce},
+		searches: []search{snapshots},
 	},
 	{
 		name: "the files of a native savepoint are deleted", fix: "26e95ddc",
@@ -23,24 +24,24 @@ var reverted = []fault{
 			"runtime/checkpoint/progress.go",
 			"!p.kind.Savepoint() { // the files", "!p.kind.Savepoint() || FAULT { // the files",
 		}},
-		searches: []search{exactlyOnce},
+		searches: []search{snapshots},
 	},
 	{
 		name: "a new leader keeps tasks that have missed the latest checkpoint", fix: "ef5003c5",
 		edits:    []edit{{"scheduler/takeover.go", "s.known.Run[:]) < 0", "s.known.Run[:]) < 0 && !FAULT"}},
-		searches: []search{exactlyOnce},
+		searches: []search{swarm},
 	},
 	{
 		name: "a job hangs if it loses its leader and tasks during a stop", fix: "66b674ec",
 		edits: []edit{{
 			"runtime/checkpoint/coordinator.go", "c.steady || c.stop != nil:", "c.steady || c.stop != nil && !FAULT:",
 		}},
-		searches: []search{exactlyOnce},
+		searches: []search{stops},
 	},
 	{
 		name: "a region that was held back is deployed twice", fix: "83fa5511",
 		edits:    []edit{{"scheduler/deploy.go", "continue // listed twice", "if !FAULT { continue } // listed twice"}},
-		searches: []search{scheduling, exactlyOnce},
+		searches: []search{restarts},
 	},
 	{
 		name: "a rescale overrides a stop", fix: "96c5a93f",
@@ -48,7 +49,7 @@ var reverted = []fault{
 			"runtime/jobmaster/succession.go", `case m.checkpoints.core.Ending(), m.savepoints.ending != "":`,
 			`case !FAULT && (m.checkpoints.core.Ending() || m.savepoints.ending != ""):`,
 		}},
-		searches: []search{exactlyOnce},
+		searches: []search{stops},
 	},
 	{
 		name: "a source that a new version adds loses its splits", fix: "517e4d57",
@@ -56,7 +57,7 @@ var reverted = []fault{
 			"runtime/jobmaster/splits.go",
 			"s.splits.StartAfter(meta.GetCheckpoint())", "if !FAULT { s.splits.StartAfter(meta.GetCheckpoint()) }",
 		}},
-		searches: []search{upgrades},
+		searches: []search{stops, swarm},
 	},
 	{
 		name: "a publisher that fails twice refuses a new subscriber", fix: "0f7b9517",
@@ -78,6 +79,6 @@ var reverted = []fault{
 			"internal/engine/operators/sink.go",
 			"*sinkOperator) BeforeBarrier() {", "*sinkOperator) BeforeBarrier() { if FAULT { return }",
 		}},
-		searches: []search{exactlyOnce},
+		searches: []search{swarm},
 	},
 }

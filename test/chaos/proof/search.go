@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // search is a run of generated tests.
@@ -69,7 +70,10 @@ func (h history) run(ctx context.Context, w *workspace, v variant) (outcome, err
 		return outcome{}, err
 	}
 	args := append(strings.Fields(h.flags), "-seed", strconv.Itoa(h.seed), "-shorten", "0", "-bin", programs)
-	out, err := exec.CommandContext(ctx, chaos, args...).CombinedOutput()
+	cmd := exec.CommandContext(ctx, chaos, args...)
+	// Linux shares a busy machine among sessions, and several clusters on one share keep losing their leaders.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	out, err := cmd.CombinedOutput()
 	if err == nil {
 		return outcome{}, nil
 	}
