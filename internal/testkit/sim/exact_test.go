@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"runtime"
 	"testing"
 	"time"
 
@@ -47,8 +48,10 @@ func exactSeed(t *testing.T, seed uint64) Report {
 // judge runs a scenario in a bubble, and looks at what it has committed and left. about is for the message of a failure.
 func judge(t *testing.T, seed uint64, log bool, about string, scenario func(t *testing.T) *exact) (r Report) {
 	t.Helper()
+	onDisk := false
 	simtest.Run(t, seed, func(t *testing.T) {
 		x := scenario(t)
+		onDisk = x.pebble
 		plan := x.plan
 		if log {
 			plan.Log = t.Output()
@@ -61,5 +64,9 @@ func judge(t *testing.T, seed uint64, log bool, about string, scenario func(t *t
 			t.Errorf("seed %d: %v\nplan: %s\n%s", seed, err, x, about)
 		}
 	})
+	if onDisk { // Pebble pools channels, which no other bubble may use. Two collections empty a sync.Pool.
+		runtime.GC()
+		runtime.GC()
+	}
 	return r
 }

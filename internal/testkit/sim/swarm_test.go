@@ -40,6 +40,7 @@ func TestSwarmOfRestarts(t *testing.T) {
 		plan.TaskFailures, plan.EarlyFailures, plan.Kill = dice.IntN(16), dice.IntN(2) == 0, dice.IntN(20)
 		plan.MoreRegions = dice.IntN(5)
 		varyRestarts(&plan, dice)
+		plan.Failover *= dice.IntN(2) // A new leader would cure a scheduler that hangs.
 		runSeed(t, seed, plan)
 	}
 }
