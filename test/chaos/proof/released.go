@@ -1,7 +1,7 @@
 package main
 
 // released are faults of release 0.6.0. Each history is narrowed to some kinds of steps, because the first fault that
-// a run meets ends it.
+// a run meets ends it. A seed does not decide the timing, so it may be worth a second try.
 var released = []fault{
 	{name: "SIGHUP ends a JobManager", searches: histories("-rounds 2 -only reload", signs{
 		failure: `crash: jm\d has ended without a fault: signal: hangup`,
@@ -28,16 +28,16 @@ var released = []fault{
 	}, 7)},
 	{name: "a dropped table stays a subscriber", searches: histories("-rounds 4 -only create-table|drop-table", signs{
 		failure: `leftovers: .* still has the subscriber .*table\d+`,
-	}, 460, 131)},
+	}, 460)},
 	{name: "a subscriber is stuck without its publisher", searches: histories("-rounds 1 -only stop|rescale", signs{
 		failure:  `(stop|rescale):\d+: operation: `,
 		timeline: `(?s)pub\d+ \(FINISHED\).*explain sub.*(may still roll back|does not answer)`,
-	}, 294)},
+	}, 225)},
 	{name: "checkpoints complete on a disk that is not shared", searches: histories(
 		"-rounds 1 -only missing-mount|rescale", signs{
 			failure: `progress: |operation: |jobs: `,
-			logs:    `subtasks restart.*shared/state/checkpoints/.*no such file`,
-		}, 5375, 164)},
+			logs:    `job fails.*restore from .*/chk-\d+: .*find state file .*: it is missing`,
+		}, 5375, 5375)},
 	{name: "a table is lost after a gap in its storage", searches: histories(
 		"-rounds 2 -only create-table|missing-mount|move-leader", signs{
 			failure:  `^table\d+: (progress|state): `,
