@@ -121,7 +121,8 @@ func (w *workspace) buildSimulation(ctx context.Context, pkg string) (string, er
 		if err := errors.Join(w.addEdits(o, reverted), o.write(path+".json")); err != nil {
 			return err
 		}
-		return command(ctx, ".", "go", "test", "-c", "-vet=off", "-tags=seeded", "-overlay", path+".json", "-o", path, pkg)
+		return command(ctx, ".", "go", "test", "-c", "-vet=off", "-tags=seeded", "-overlay", path+".json",
+			"-o", path, pkg)
 	})
 }
 

@@ -68,7 +68,9 @@ var reverted = []fault{
 	},
 	{
 		name: "an election on a failing disk ends a JobManager", fix: "574b722f",
-		edits: []edit{{"runtime/registry/node/term.go", "string(key) != termKey {", "string(key) != termKey || FAULT {"}},
+		edits: []edit{{
+			"runtime/registry/node/term.go", "string(key) != termKey {", "string(key) != termKey || FAULT {",
+		}},
 		searches: histories("-rounds 3 -only failing-disk|full-registries|move-leader", signs{
 			failure: `crash: .*panic: failed to save current term`,
 		}, 1, 2, 3),
