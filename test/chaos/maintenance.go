@@ -39,8 +39,9 @@ func (r *run) restart(n *node) error {
 	return r.whileStopped([]*node{n}, syscall.SIGTERM, func() error { return nil })
 }
 
-// upgradeCluster replaces the old release on one host after the other. Jobs keep their binaries for now.
-func (r *run) upgradeCluster(*rand.Rand) error {
+// upgradeCluster replaces the old release on one host after the other, checks the jobs with their old binaries, and
+// then rebuilds them. The manual asks for that before a rescale, in which the old ones lose the order of a key.
+func (r *run) upgradeCluster(rng *rand.Rand) error {
 	if r.programs == r.Bin {
 		return errSkipped
 	}
@@ -50,7 +51,17 @@ func (r *run) upgradeCluster(*rand.Rand) error {
 			return err
 		}
 	}
+	if err := r.settle(); err != nil {
+		return err
+	}
 	r.programs = r.Bin
+	for _, j := range r.jobs {
+		next := edited(j.Job, rng)
+		if err := r.switchTo(j, next, r.tryingUpgrade(j, next)); err != nil {
+			return err
+		}
+		j.previous = nil
+	}
 	return nil
 }
 
