@@ -123,8 +123,8 @@ func (a *app) check(ctx context.Context, f runFlags, from string, args []string,
 	asksSources := f.script != nil && a.isFinal(ctx, from) // The job must have ended before its checkpoint is read.
 	meta, job, err := a.planAgainst(ctx, f, from, args)
 	if r := how.edit; r != nil && errors.Is(err, errNoCheckpoint) {
-		return fmt.Errorf("%w\nA refill needs no checkpoint: flink-go check --refill --from %s %s", err, shellQuote(r.from),
-			shellQuote(r.script))
+		return fmt.Errorf("%w\nA refill needs no checkpoint: flink-go check --refill --from %s %s", err,
+			shellQuote(r.from), shellQuote(r.script))
 	}
 	if err != nil {
 		return err

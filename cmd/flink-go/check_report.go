@@ -78,7 +78,7 @@ func (r *editReport) costs() (lines []string) {
 		return nil
 	}
 	if !r.has(compat.Dropped, compat.Empty) {
-		return []string{"With consent, unfinished work is abandoned, such as the changes that a refill has yet to write."}
+		return []string{"With consent, unfinished work is abandoned, such as changes that a refill has yet to write."}
 	}
 	for _, s := range r.states {
 		var cost string

@@ -349,7 +349,8 @@ func howToResume(ctx context.Context, client *rest.Client, id core.JobID, path s
 		for _, t := range stored.Tables {
 			if t.Run.Job == id {
 				name := strings.ReplaceAll(printable(t.Name), "`", "``")
-				return "flink-go sql -t remote -e " + shellQuote("ALTER MATERIALIZED TABLE `"+name+"` RESUME")
+				return "flink-go sql -t remote -e " + shellQuote("ALTER MATERIALIZED TABLE `"+name+"` RESUME") +
+					"\nRemove the cause first. If the table must start without its state, write REFRESH for RESUME."
 			}
 		}
 	}
@@ -358,7 +359,8 @@ func howToResume(ctx context.Context, client *rest.Client, id core.JobID, path s
 
 func resumeCommand(path string, isScript bool) string {
 	if path = printable(path); isScript {
-		return "flink-go sql -D " + shellQuote(conf.ExecutionStateRecoveryPath.Key+"="+path) + " -f <script.sql>"
+		setting := shellQuote(conf.ExecutionStateRecoveryPath.Key + "=" + path)
+		return "flink-go sql -t remote -D " + setting + " -f <script.sql>"
 	}
 	return "flink-go run -s " + shellQuote(path) + " <program> [arguments]"
 }

@@ -210,8 +210,8 @@ func (a *app) refill(ctx context.Context, id core.JobID, job string, args []stri
 		err := a.upgrade(ctx, id, program, f, how)
 		if err != nil {
 			for _, leftover := range r.Leftovers {
-				_, _ = fmt.Fprintln(a.err, "warning: if the refill lost a worker while switching to the new version, it has "+
-					"left behind", printable(leftover))
+				_, _ = fmt.Fprintln(a.err, "warning: if the refill lost a worker while switching to the new "+
+					"version, it has left behind", printable(leftover))
 			}
 		}
 		return err

@@ -179,7 +179,8 @@ func newRegistryMembers(a *app) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return fmt.Errorf("list members of the registry: the JobManager at %s knows of no members: %s", client.Address(), printable(s.Problem))
+				return fmt.Errorf("list members of the registry: the JobManager at %s knows of no members: %s",
+					client.Address(), printable(s.Problem))
 			}
 			w := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
 			_, _ = fmt.Fprintln(w, "ID\tROLE\tREACHED\tAPPLIED\tLAG\tREGISTRY\tRPC\tREST")

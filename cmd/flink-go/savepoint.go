@@ -124,7 +124,7 @@ func (a *app) awaitSavepoint(ctx context.Context, client *rest.Client, id core.J
 		return client.Savepoint(ctx, id, trigger)
 	})
 	if err != nil && (ctx.Err() != nil || core.KindOf(err) == core.Unavailable) {
-		_, _ = fmt.Fprintf(a.err, "The savepoint may still complete: check with GET /jobs/%s/savepoints/%s\n", id, trigger)
+		_, _ = fmt.Fprintf(a.err, "The savepoint may still complete: see GET /jobs/%s/savepoints/%s\n", id, trigger)
 	}
 	if err == nil && runsInStages(ctx, client, id) {
 		_, _ = fmt.Fprintf(a.err, "warning: job %s runs in stages, so its savepoint holds no progress: a restored job "+

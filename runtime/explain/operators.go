@@ -41,7 +41,7 @@ func (v *Vertex) inputAt() (at int64) {
 
 // dropping explains results that are wrong because records are missing from them.
 func dropping(f *Facts) (Finding, bool) {
-	return f.eachOperator(func(_ *Vertex, op *Operator) (Finding, bool) {
+	return f.eachOperator(func(v *Vertex, op *Operator) (Finding, bool) {
 		serious := func(total, rate float64) bool { return total > 0 && total >= lossy*op.In || rate > lossy*op.InRate }
 		found, what := Finding{Cause: LateRecords, Metric: "numLateRecordsDropped", Value: op.Late}, "as late"
 		if !serious(op.Late, op.LateRate) {
@@ -56,6 +56,11 @@ func dropping(f *Facts) (Finding, bool) {
 			found.Sentence += "; likely cause: " + op.DropCause
 		}
 		found.Sentence += "."
+		w, _ := v.watermark()
+		if found.Cause == LateRecords && w != maxWatermark && w > f.Now+time.Minute.Milliseconds() {
+			found.Sentence += " Checkpoints keep its watermark of " + clock(w) + ", so start the corrected job from " +
+				"an earlier savepoint, or refill it if it is SQL."
+		}
 		return found, true
 	})
 }

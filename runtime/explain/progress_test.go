@@ -33,6 +33,9 @@ func TestNoProgress(t *testing.T) {
 		"late records": {func(f *Facts) {
 			f.Vertices[1].Operators[0] = Operator{Name: "windows", In: 1638, Late: 1636, DropCause: "see MaxAhead"}
 		}, LateRecords, 1, "windows has dropped 1636 of 1638 records as late; likely cause: see MaxAhead."},
+		"late records behind a watermark in the future": {func(f *Facts) {
+			f.Vertices[1].Operators[0].Late, f.Vertices[1].Subtasks[0].OutWatermark = 50_000, now+3_600_000
+		}, LateRecords, 1, "start the corrected job from an earlier savepoint"},
 		"late records after a long run": {func(f *Facts) {
 			f.Vertices[1].Operators[0] = Operator{Name: "windows", In: 1e9, InRate: 100, Late: 900, LateRate: 90}
 		}, LateRecords, 1, "dropped 900 of"},
