@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -55,8 +57,17 @@ func (r *run) createTable(rng *rand.Rand) error {
 	}
 	fmt.Fprintf(&script, "CREATE OR ALTER MATERIALIZED TABLE %s AS %s", t, query)
 	r.tables = append(r.tables, t)
-	return r.insist(r.trying(sql(script.String())...), nil)
+	statement := script.String()
+	return r.insist(func() error {
+		_, err := r.command(sql(statement)...)
+		if err != nil { // A fault may have failed the new table, which then waits for the operator.
+			statement = cmp.Or(resumeAdvice.FindString(err.Error()), statement)
+		}
+		return err
+	}, nil)
 }
+
+var resumeAdvice = regexp.MustCompile(`ALTER MATERIALIZED TABLE \w+ RESUME`)
 
 func (r *run) suspendTable(rng *rand.Rand) error {
 	t, err := pick(rng, r.tables, func(t *table) bool { return t.publisher.runs() })

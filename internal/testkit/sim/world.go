@@ -108,7 +108,8 @@ func (w *world) job(n, singles int) (*graph.JobGraph, []byte) {
 		Inputs: []graph.StreamEdge{{Source: source, Strategy: graph.Hash}}}
 	sink := &graph.StreamNode{Index: 2, Kind: graph.Sink, Name: "sink", UID: "sink", Parallelism: 1, New: noop,
 		Inputs: []graph.StreamEdge{{Source: count, Strategy: graph.Rebalance}}}
-	alone := &graph.StreamNode{Index: 3, Kind: graph.Source, Name: "alone", UID: "alone", Parallelism: singles, Outputs: []operator.Type{record}, New: noop}
+	alone := &graph.StreamNode{Index: 3, Kind: graph.Source, Name: "alone", UID: "alone", Parallelism: singles,
+		Outputs: []operator.Type{record}, New: noop}
 	aside := &graph.StreamNode{Index: 4, Kind: graph.Sink, Name: "aside", UID: "aside", Parallelism: singles, New: noop,
 		Inputs: []graph.StreamEdge{{Source: alone, Strategy: graph.Forward}}}
 	c, err := graph.Translate(&graph.StreamGraph{Name: fmt.Sprintf("job %d", n), Config: graph.JobConfig{Parallelism: 1, Chaining: true, ObjectReuse: true, RuntimeMode: "STREAMING"},
