@@ -638,3 +638,14 @@ func FuzzLogEntry(f *testing.F) {
 		_, _ = unchecked([]byte("key"), b)
 	})
 }
+
+func TestAnInterruptedReplacementIsRepeatedWithoutAnAddress(t *testing.T) {
+	g := newGroup(t, 3, nil)
+	id := g.follower().cfg.ID
+	g.kill(id)
+	g.dirs[id] = t.TempDir()
+	g.start(id, nil)
+	succeeds(t, "its first step", func() error { return g.leader().remove(within(t), id) })
+	succeeds(t, "it is replaced", func() error { return g.leader().replace(within(t), id, "") })
+	mustCommit(t, g.nodes[id], put("a", "1"))
+}

@@ -247,8 +247,16 @@ func (n *Node) checkQuorumWithout(ctx context.Context, s raft.Server) error {
 
 func (n *Node) replace(ctx context.Context, id, address string) error {
 	old, err := n.member(id)
-	if err != nil {
-		return n.add(ctx, id, address) // completes an interrupted replacement
+	if err != nil { // An interrupted replacement has removed the member, and its address with it.
+		for _, p := range n.cfg.Peers {
+			if p.ID == id {
+				address = cmp.Or(address, p.Address)
+			}
+		}
+		if address == "" {
+			return fmt.Errorf("%w; to let it join, run flink-go registry add %s@HOST:PORT", err, id)
+		}
+		return n.add(ctx, id, address)
 	}
 	if old.ID == n.server {
 		return core.E("replace member", core.Conflict, id, errors.New("it is the leader, so it has not lost its disk"))
