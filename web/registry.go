@@ -270,6 +270,12 @@ func (s *Server) changeRegistry(ctx context.Context, q *query, what, member stri
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeWait)
 	defer cancel()
+	// Just after a restore or another change of members, the one that goes may have the only copy of a binary.
+	if in.GetRemove() != "" && s.cfg.SpreadPrograms != nil {
+		if err := s.cfg.SpreadPrograms(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if err := s.cfg.Registry.ChangeMembers(ctx, in); err != nil {
 		return nil, err
 	}

@@ -62,7 +62,13 @@ func TestRegistryIsShownAndChanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := New(Config{Conf: c, Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: m, Member: "jm-1"})
+	s, err := New(Config{
+		Conf: c, Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(), Registry: m, Member: "jm-1",
+		SpreadPrograms: func(context.Context) error {
+			m.changed = append(m.changed, "spread")
+			return nil
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +131,8 @@ func TestRegistryIsShownAndChanged(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if got := strings.Join(m.changed, "; "); got != "add jm-3 c:1; replace jm-2 ; remove jm-3; lead jm-2" {
+	got := strings.Join(m.changed, "; ")
+	if got != "add jm-3 c:1; replace jm-2 ; spread; remove jm-3; lead jm-2" {
 		t.Errorf("changes: %s", got)
 	}
 	if err := client.RemoveRegistryMember(ctx, "jm/9"); core.KindOf(err) != core.NotFound {

@@ -80,6 +80,8 @@ type Config struct {
 	ProbeStorage func(ctx context.Context, dir string) error
 	// BackUpRegistry captures the registry, and returns the function that writes the backup. It may be nil.
 	BackUpRegistry func(context.Context) (func(io.Writer) error, error)
+	// SpreadPrograms returns when a majority of the JobManagers has the binary of each job. It may be nil.
+	SpreadPrograms func(context.Context) error
 	// Leader waits until a leader is elected. If ctx ends first, its error says why there is none. Requests are
 	// forwarded to the leader. If nil, this JobManager is always the leader.
 	Leader func(ctx context.Context) (Leader, error)

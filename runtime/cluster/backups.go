@@ -67,6 +67,23 @@ func (m *JobManager) fetchPrograms() {
 	}
 }
 
+// spreadPrograms implements web.Config.SpreadPrograms.
+func (m *JobManager) spreadPrograms(ctx context.Context) error {
+	state, err := m.snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	// A binary that no reachable member has must not prevent the removal of a dead one.
+	programs, _ := m.gatherPrograms(ctx, state)
+	for _, key := range programs {
+		err := m.copies.Spread(ctx, 0, key)
+		if err != nil && core.KindOf(err) != core.NotFound { // Its job may have ended meanwhile.
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
 // takeBackup captures the registry. The key file is read each time, so that it can be replaced.
 func (m *JobManager) takeBackup(ctx context.Context) (b backup.Backup, err error) {
 	b.Cluster, b.Taken = conf.HighAvailabilityClusterID.Get(m.machine.Conf), time.Now()

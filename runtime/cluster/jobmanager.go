@@ -429,7 +429,7 @@ func (m *JobManager) startWeb(c *conf.Config, store *blob.Store) error {
 		cfg.Uploads = uploads{m.leadership, m.copies}
 	}
 	if m.plan.replicated {
-		cfg.Member = m.plan.id
+		cfg.Member, cfg.SpreadPrograms = m.plan.id, m.spreadPrograms
 		cfg.Leader = func(ctx context.Context) (web.Leader, error) { return m.leadership.await(ctx, m.member.Problem) }
 	}
 	if m.logFile = conf.WebLogPath.Get(c); m.logFile == "" {
