@@ -12,7 +12,7 @@ import (
 // A link to another file system stands for the mount.
 func TestALostMountBelowAWatchedDirectory(t *testing.T) {
 	t.Chdir(t.TempDir())
-	volume, err := os.MkdirTemp("/dev/shm", "")
+	volume, err := os.MkdirTemp("/dev/shm", "") //nolint:usetesting // t.TempDir is on the same file system.
 	if err != nil {
 		prereq.Missing(t, err.Error())
 	}

@@ -643,9 +643,14 @@ func TestAnInterruptedReplacementIsRepeatedWithoutAnAddress(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	id := g.follower().cfg.ID
 	g.kill(id)
+	succeeds(t, "its first step", func() error { return g.leader().remove(within(t), id) })
+	member := g.leader()
 	g.dirs[id] = t.TempDir()
 	g.start(id, nil)
-	succeeds(t, "its first step", func() error { return g.leader().remove(within(t), id) })
-	succeeds(t, "it is replaced", func() error { return g.leader().replace(within(t), id, "") })
+	replace := &pb.ChangeMembersRequest_Replace{Replace: &pb.RegistryMember{Id: id}}
+	succeeds(t, "it is replaced", func() error {
+		return member.ChangeMembers(within(t), &pb.ChangeMembersRequest{Change: replace})
+	})
+	g.leader()
 	mustCommit(t, g.nodes[id], put("a", "1"))
 }
