@@ -59,7 +59,7 @@ func dropping(f *Facts) (Finding, bool) {
 		w, _ := v.watermark()
 		if found.Cause == LateRecords && w != maxWatermark && w > f.Now+time.Minute.Milliseconds() {
 			found.Sentence += " Checkpoints keep its watermark of " + clock(w) + ", so start the corrected job from " +
-				"an earlier savepoint, or refill it if it is SQL."
+				"an earlier savepoint, which repeats the output since then, or refill it if it is SQL."
 		}
 		return found, true
 	})
