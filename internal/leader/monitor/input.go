@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/flink-go/flink-go/core"
@@ -13,6 +14,9 @@ const cutOffAfter = 10 * time.Second
 
 // failsAgainWithin is how long a source may seem idle while it waits for the timeout that has failed it before.
 const failsAgainWithin = time.Minute
+
+// missedHeartbeat tells a silent TaskManager from one of which only the metrics are out of reach.
+const missedHeartbeat = 15 * time.Second
 
 // Input says whether the results of a job follow its input.
 type Input struct {
@@ -43,10 +47,13 @@ func (in Input) after(f *explain.Facts) Input {
 			lost = cmp.Or(lost, lostInput(&op))
 		}
 	}
+	silent := slices.IndexFunc(f.Silences, func(s explain.Silence) bool {
+		return s.Worker || f.Now-s.Since >= missedHeartbeat.Milliseconds()
+	})
 	switch {
 	case lost != "":
-	case len(f.Silences) > 0:
-		lost = "waits for a process on TaskManager " + f.Silences[0].TaskManager + " that does not answer"
+	case silent >= 0:
+		lost = "waits for a process on TaskManager " + f.Silences[silent].TaskManager + " that does not answer"
 	case len(f.Outages) > 0 || f.FailedInARow > 1: // Readers see only what a checkpoint has.
 		lost = "cannot complete its checkpoints"
 	case !hasRead && f.FailedBefore > 0 && f.Now-f.FailedAt < failsAgainWithin.Milliseconds():

@@ -42,6 +42,7 @@ func TestWhatKeepsResultsFromFollowingTheInput(t *testing.T) {
 		"checkpoints fail":         {explain.Facts{FailedInARow: 2}, true},
 		"the storage is away":      {explain.Facts{Outages: []explain.Outage{{}}}, true},
 		"a worker is frozen":       {explain.Facts{Silences: []explain.Silence{{}}}, true},
+		"only metrics are missing": {explain.Facts{Silences: []explain.Silence{{Since: now - 9000}}}, false},
 		"no record since it fails": {explain.Facts{FailedAt: now - 20_000, FailedBefore: 1}, true},
 		"it has long been idle":    {explain.Facts{FailedAt: now - 70_000, FailedBefore: 1}, false},
 		"it reads again":           {explain.Facts{FailedAt: now - 20_000, FailedBefore: 1, Vertices: reads}, false},
