@@ -113,11 +113,13 @@ func (c *checkpoints) cleanShared(ctx context.Context, kept, there []int64) erro
 	for _, n := range kept {
 		at := checkpoint.Below(c.folder, checkpointName(n))
 		meta, err := checkpoint.Read(ctx, c.storage, at, c.roots()...)
-		if core.KindOf(err) == core.NotFound && !slices.Contains(there, n) {
-			continue // a claimed checkpoint and its files are in the folder of another job
+		// A checkpoint that this job has claimed is in another folder. One that the next job has claimed may be half
+		// deleted by now, and that job knows nothing of this one's leftovers.
+		if core.KindOf(err) == core.NotFound && (!slices.Contains(there, n) || c.hasOwnMark(ctx)) {
+			continue
 		}
 		if err != nil {
-			return ignoreNotFound(err) // Without its metadata, any file may be needed.
+			return ignoreNotFound(err) // The storage may be out of sight, so any file may be needed.
 		}
 		for _, f := range checkpoint.FilesOf(c.folder, at, meta.CheckpointMetadata) {
 			needed[f] = true

@@ -97,6 +97,31 @@ func TestKeptCheckpointsKeepTheirFiles(t *testing.T) {
 	})
 }
 
+// The job that claims a retained checkpoint may begin to delete it before the canceled job has cleaned up.
+func TestLeftoversGoWhileAKeptCheckpointIsBeingDeleted(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		c.addTM("a", 1)
+		x, configure := c.withCheckpoints(func(s *graph.Checkpointing) { s.Retention = "RETAIN_ON_CANCELLATION" })
+		m := c.newJob(configure, "source*1", "sink*1")
+		time.Sleep(11 * time.Second)
+		ctx := t.Context()
+		folder, err := x.store.Open(ctx, testDir+"/"+c.graph.ID.String())
+		if err == nil {
+			err = errors.Join(folder.Put(ctx, "shared/"+stateName("left"), nil),
+				folder.Put(ctx, "chk-1/"+stateName("rest"), nil), folder.Delete(ctx, "chk-1/"+checkpoint.MetadataName),
+				m.Cancel(ctx))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.wantReleased(m, "CANCELED")
+		got := x.jobFiles()
+		if got != "chk-1" {
+			t.Errorf("files %q, want no shared ones", got)
+		}
+	})
+}
+
 // Deletions that failed during a long outage are retried when the storage has recovered.
 func TestFailedDeletionsAreRetried(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
