@@ -46,6 +46,19 @@ func TestNoCauseIsNamedWithoutEvidence(t *testing.T) {
 			hangs(f)
 			f.Silences = []Silence{{TaskManager: "tm1", Worker: true, Since: now - 20_000}}
 		}, Unresponsive, "worker process on TaskManager tm1 has not answered for 20s", "storage"},
+		"a worker has only just frozen": {func(f *Facts) {
+			saturate(f, 1).Vertices[1].Subtasks[0].Busy, f.Vertices[1].Subtasks[0].RecordsIn = 0.1, 100
+			f.Silences = []Silence{{TaskManager: "tm1", Worker: true, Since: now - 5000}}
+		}, Unknown, "tm1 has not answered for 5s", "keys"},
+		"a sink waits for its broker at a checkpoint": {func(f *Facts) {
+			saturate(f, 2).Samples = seen(true, task+"(*Task).snapshot:9",
+				project+"internal/engine/operators.(*Resolved).Prepare:9",
+				project+"internal/connector/kafka.(*transactions).Prepare:9", "runtime.selectgo:1")
+		}, SlowSink, "in kafka.(*transactions).Prepare", "writing state"},
+		"tasks have no metrics yet after a failure": {func(f *Facts) {
+			f.Restarts, f.Failure, f.FailedAt = 1, "fenced", now-2000
+			each(f, func(t *Subtask) { t.Measured, t.Started = 0, now-1000 }, 0)
+		}, Starting, "failed 2s ago: fenced", "Nothing holds"},
 		"a restart waits for a silent TaskManager": {func(f *Facts) {
 			f.Status, f.Failure = core.JobRestarting, "timeout"
 			f.Silences = []Silence{{TaskManager: "tm1", Since: now - 9000}, {TaskManager: "tm2", Since: now - 30_000}}

@@ -166,7 +166,9 @@ func (v *Vertex) busiestIndex() int {
 func Explain(f *Facts) Finding { return Findings(f)[0] }
 
 // Findings returns at least one finding, the most important first.
-func Findings(f *Facts) []Finding { return withScheduling(f, withOutages(f, findings(f))) }
+func Findings(f *Facts) []Finding {
+	return withScheduling(f, withOutages(f, withoutGuesses(f, findings(f))))
+}
 
 func findings(f *Facts) []Finding {
 	all := silences(f)

@@ -153,6 +153,9 @@ func unmeasured(f *Facts) (Finding, bool) {
 			}
 			found.Sentence = fmt.Sprintf("It is unknown whether the job makes progress: subtask %d of %s has reported no "+
 				"metrics %s.", k, f.Vertices[i].Name, f.since(t.Measured))
+			if f.ago(f.FailedAt) < time.Minute {
+				found.Sentence += lastFailure(f)
+			}
 			return found, true
 		}
 	}

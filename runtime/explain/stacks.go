@@ -106,6 +106,9 @@ func classify(s *Sample) (activity, function) {
 		return gcAssist, f
 	case has("runtime/task.(*snapshots).", "runtime/task.(*Task).snapshot", "/graph/snapshot.", "/runtime/checkpoint/"),
 		has("runtime/task.(*Task).capturing"): // in the workers of earlier releases
+		if f.sink && f.name != "" && s.Waiting { // A sink flushes for the checkpoint, which writes no state.
+			return userWait, f
+		}
 		return snapshotting, f
 	case has("sync.(*Mutex).Lock", "sync.(*RWMutex).", "sync.(*Mutex).lockSlow"):
 		return lockWait, f
@@ -121,8 +124,11 @@ func classify(s *Sample) (activity, function) {
 // functionOf finds the user function that the innermost operator called. A function that emits a record is thus not
 // blamed for the time spent in chained downstream operators.
 func functionOf(stack []string) (f function) {
+	connector := "" // It stands for a built-in sink that calls no user code.
 	for i, name := range slices.Backward(stack) {
 		switch {
+		case strings.HasPrefix(name, project+"internal/connector/"):
+			connector = shortName(name)
 		case isUserCode(name):
 			if f.calls == "" && i+1 < len(stack) {
 				if f.calls = shortName(stack[i+1]); strings.HasPrefix(f.calls, "runtime.chan") || f.calls == "runtime.selectgo" {
@@ -131,7 +137,11 @@ func functionOf(stack []string) (f function) {
 			}
 			f.name = shortName(name)
 		case slices.ContainsFunc(operatorFrames, func(part string) bool { return strings.Contains(name, part) }):
-			f.sink = strings.Contains(name, "sinkOperator") || strings.Contains(name, "typedSink[")
+			f.sink = strings.Contains(name, "sinkOperator") || strings.Contains(name, "typedSink[") ||
+				strings.Contains(name, "operators.(*Resolved).")
+			if f.sink {
+				f.name = cmp.Or(f.name, connector)
+			}
 			return f
 		}
 	}
