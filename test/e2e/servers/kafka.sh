@@ -4,6 +4,7 @@
 # KAFKA_CLUSTER lists the KAFKA_PORT of each broker of a replicated cluster. Start them side by side: they wait for a quorum.
 # crash kills it and starts it again on its data. shutdown stops it in order and keeps its data. java runs a class or source file with Kafka's jars.
 # KAFKA_VERSION installs and runs another release. One before 4.0 is a single broker, with its ZooKeeper at the controller's port.
+# KAFKA_JVM_OPTIONS replaces the broker's JVM options, which favor a quick start.
 . "$(dirname "$0")/lib.sh"
 VERSION=${KAFKA_VERSION:-4.1.2} JARS=$LIB/kafka${KAFKA_VERSION:+-$KAFKA_VERSION} HOST=${KAFKA_HOST:-127.0.0.1} PORT=${KAFKA_PORT:-19092}
 NAME=kafka-$PORT JAVA=${JAVA:-java}
@@ -18,7 +19,8 @@ if [ "${VERSION%%.*}" -lt 4 ]; then CONTROLLER=; fi
 artifacts=(org.apache.kafka:kafka_2.13:$VERSION org.apache.kafka:kafka-tools:$VERSION org.slf4j:slf4j-simple:1.7.36)
 tool() { "$JAVA" -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$JARS/*" "$@"; }
 run() {
-  background "$NAME" "$JAVA" -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "${UNVERIFIED[@]}" \
+  read -ra options <<<"${KAFKA_JVM_OPTIONS:--Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1}"
+  background "$NAME" "$JAVA" "${options[@]}" "${UNVERIFIED[@]}" \
     -cp "$JARS/*" kafka.Kafka "$TOP/server.properties"
   until_ok 300 grep -Eq 'Kafka Server started|KafkaServer id=.*] started' "$RUN/$NAME.log" || { tail -20 "$RUN/$NAME.log" >&2; exit 1; }
   echo "$HOST:$PORT"
