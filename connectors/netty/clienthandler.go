@@ -33,7 +33,7 @@ type NettyClientHandler struct {
 	resting        atomic.Bool  // see pulse.go
 	credit         credit
 	wantCheckpoint atomic.Bool   // set to request a checkpoint from the publisher
-	wantEpochs     atomic.Bool   // set to pass on a demand for epochs
+	wantEpochs     atomic.Uint64 // whose demands for epochs are to be passed on
 	question       atomic.Uint64 // raised to ask where the streams end
 	answer         atomic.Pointer[epoch.Announcement]
 	wake           chan struct{} // capacity 1; wakes writeLoop
@@ -258,8 +258,9 @@ func (h *NettyClientHandler) writeLoop(done <-chan struct{}) error {
 		if wantCheckpoint { // sent after the Hold, so that the requested checkpoint can use it
 			buf = frame.Append(buf, frame.Header{Kind: frame.Credit, Seq: checkpointSoon}, nil)
 		}
-		if h.wantEpochs.Swap(false) {
-			buf = frame.Append(buf, frame.Header{Kind: frame.Credit, Seq: epochsSoon}, nil)
+		demands := h.wantEpochs.Swap(0)
+		if demands != 0 {
+			buf = frame.Append(buf, frame.Header{Kind: frame.Credit, Seq: epochsSoon, Epoch: demands}, nil)
 		}
 		if !settled && h.in.settled.Load() {
 			buf, settled = frame.Append(buf, frame.Header{Kind: frame.Credit, Seq: hasSettled}, nil), true

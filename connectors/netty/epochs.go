@@ -93,9 +93,9 @@ func (s *NettyServer) offerMarks(checkpoint int64) (readable []epoch.Mark) {
 	return readable
 }
 
-func (s *NettyServer) demandEpochs() {
+func (s *NettyServer) demandEpochs(byReader bool) {
 	if s.cfg.epochs != nil && s.cfg.subtask == 0 {
-		s.cfg.epochs.Send(epoch.Message{Demand: true})
+		s.cfg.epochs.Send(epoch.Message{Demand: true, ByReader: byReader})
 	}
 }
 
@@ -187,9 +187,13 @@ func (s *NettySource[T]) obey(m *epoch.Message) {
 	if err != nil {
 		s.in.fail(fmt.Errorf("read topic %q: %w", s.topic, err))
 	}
+	by := uint64(demandOfTable)
+	if m.ByReader {
+		by = demandOfReader
+	}
 	for _, c := range s.reader.Conns() {
 		if m.Demand && c.Epochs {
-			handlerOf(c).wantEpochs.Store(true)
+			handlerOf(c).wantEpochs.Or(by)
 			handlerOf(c).signal()
 		}
 	}

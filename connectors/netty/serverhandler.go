@@ -203,7 +203,7 @@ func (h *NettyServerHandler) readLoop(r io.Reader) error {
 			case checkpointSoon:
 				h.server.checkpointWanted()
 			case epochsSoon:
-				h.server.demandEpochs()
+				h.server.demandEpochs(f.Epoch == demandOfReader)
 			case endsSoon:
 				h.question.Store(f.Epoch)
 				h.signal()

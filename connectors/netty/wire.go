@@ -48,6 +48,12 @@ const (
 	hasSettled      = 4 // no request, but news; see settled.go
 )
 
+// These bits in the Epoch of an epochsSoon say who waits. Earlier releases set none, which counts as a table.
+const (
+	demandOfReader = 1 << iota
+	demandOfTable
+)
+
 const greeting = "pipeline/1" // body of the preface
 
 // hello is the client's handshake message.

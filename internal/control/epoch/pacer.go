@@ -144,10 +144,11 @@ func (p *Pacer) Plan(now time.Time, hurry, unchanged bool) (out []Delivery) {
 		}
 	}
 	if p.demandedAt.Sub(p.forwardedAt) >= demandAfter {
+		demand := Message{Demand: true, ByReader: !p.awakeUntil.After(p.forwardedAt.Add(demandLease))}
 		p.forwardedAt = p.demandedAt
 		for _, t := range tasks {
 			if t.Subtask == 0 {
-				out = append(out, Delivery{t, Message{Demand: true}})
+				out = append(out, Delivery{t, demand})
 			}
 		}
 	}
