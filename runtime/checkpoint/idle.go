@@ -19,12 +19,14 @@ type idleness struct {
 	ended time.Time // when it last ceased to be
 }
 
-// expect waits for the reports of the tasks of a checkpoint that has just completed.
-func (i *idleness) expect(p *pending, now time.Time) {
+// expect waits for the reports of the tasks of a checkpoint that has just completed. likely says that they will
+// probably be unchanged, even if they have not said so.
+func (i *idleness) expect(p *pending, now time.Time, likely bool) {
 	i.checkpoint, i.began, i.silent = p.id, p.began, map[Task]bool{}
 	i.patience = now.Add(2 * now.Sub(p.began))
 	for _, t := range p.tasks() {
-		if i.silent[t] = true; i.stillAt != p.id || !i.still[t] {
+		i.silent[t] = true
+		if !likely && (i.stillAt != p.id || !i.still[t]) {
 			i.patience = time.Time{}
 		}
 	}

@@ -181,7 +181,7 @@ func (c *Coordinator) completed(p *pending, latestFinal int64) {
 	} else {
 		c.forceFull = c.forceFull && !p.barrier.GetFull()
 		if p.id == c.nextID-1 && p.id >= c.firstSinceRestart {
-			c.idle.expect(p, c.now)
+			c.idle.expect(p, c.now, c.paced() && c.pacer.Stepped())
 		}
 		c.deleteUnused()
 		c.finishSweep(p)

@@ -122,6 +122,8 @@ type fakeJM struct {
 	late          func(context.Context) // delays a disconnect call; may be nil
 	every         time.Duration         // between heartbeats; 0 is beatEvery
 	onRegister    func()                // called during a registration; may be nil
+
+	beatTakes time.Duration
 }
 
 // fits rejects a message that exceeds the gRPC size limit.
@@ -204,6 +206,7 @@ func (j *fakeJM) HeartbeatFromTaskManager(_ context.Context, in *pb.HeartbeatFro
 	if err := fits(in); err != nil {
 		return nil, err
 	}
+	time.Sleep(j.beatTakes)
 	return &pb.HeartbeatFromTaskManagerResponse{}, j.around("HeartbeatFromTaskManager", func() { j.beats = append(j.beats, in) })
 }
 

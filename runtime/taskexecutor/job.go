@@ -313,12 +313,14 @@ func (t *TaskExecutor) beat(j *job) rpc.Beat {
 				merge(in, report)
 			}
 			worker.FitAccumulators(in.Tasks)
+			sent := time.Now()
 			if _, err := master.HeartbeatFromTaskManager(ctx, in); err != nil {
 				return nil, err
 			}
+			took := time.Since(sent)
 			return func() {
 				t.reported(j, entry, report)
-				t.pace(j)
+				t.pace(j, took)
 			}, nil
 		}
 	}

@@ -112,11 +112,15 @@ func (w *workerEntry) Stirred() {
 	})
 }
 
-// pace follows a heartbeat. Those of all resting jobs go together, at the cluster's heartbeat interval.
-func (t *TaskExecutor) pace(j *job) {
+// pace follows a heartbeat, whose answer took some time. Those of all resting jobs go together, at the cluster's
+// heartbeat interval. A JobManager that answers slowly gets fewer too, or hundreds of jobs would keep it overloaded.
+func (t *TaskExecutor) pace(j *job, took time.Duration) {
 	rare := min(t.rm.interval, j.heartbeats.Timeout/5)
+	relief := min(10*took, rare-took)
 	if j.slowed = j.monitor != nil && j.worker.rests() && rare > j.heartbeats.Interval; j.slowed {
 		j.monitor.BeatIn(j.id, retry.Aligned(rare))
+	} else if j.monitor != nil && relief > j.heartbeats.Interval {
+		j.monitor.BeatIn(j.id, relief)
 	}
 }
 

@@ -94,3 +94,23 @@ func TestRestingWorkerIsAskedRarelyOrOnDemand(t *testing.T) {
 		w.hangs.Store(false)
 	})
 }
+
+func TestASlowJobMasterGetsFewerReports(t *testing.T) {
+	// A slow answer is followed by a pause of ten times its duration, but the cluster's interval is kept.
+	for takes, period := range map[time.Duration]time.Duration{
+		beatEvery / 1000: beatEvery / 10, beatEvery / 50: beatEvery * 11 / 50, beatEvery / 2: beatEvery,
+	} {
+		w := &sleeper{}
+		bubble(t, func(c *Config) { w.Workers, c.Workers = c.Workers, w }, func(t *testing.T, b *fixture) {
+			b.jm.every, b.jm.beatTakes = beatEvery/10, takes
+			b.deploy(b.slot(0), 0, 0)
+			time.Sleep(2*beatEvery + time.Microsecond)
+			before := w.reports.Load()
+			time.Sleep(20 * period)
+			got := w.reports.Load() - before
+			if got != 20 {
+				t.Errorf("%d reports in 20 times %v, if an answer takes %v", got, period, takes)
+			}
+		})
+	}
+}

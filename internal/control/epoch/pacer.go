@@ -11,6 +11,8 @@ import (
 const (
 	// patience is how long a checkpoint waits for the end of a step. Inputs in lockstep get at least as long.
 	patience = 2 * time.Second
+	// deliveryPatience replaces it while no subscriber has answered. A barrier would only queue behind the goal.
+	deliveryPatience = 10 * time.Second
 	// linger is how long a step waits for the other inputs, so that one checkpoint serves them all.
 	linger = 100 * time.Millisecond
 	// logDelay is the time in which the transactions of an epoch usually arrive.
@@ -43,6 +45,7 @@ type Pacer struct {
 
 	subscribers map[Task]*Status
 	step        *step
+	unanswered  bool // no subscriber has reported since the goals of step were sent
 	lingerFrom  time.Time
 	lingerUntil time.Time // zero unless a step waits
 
@@ -79,7 +82,7 @@ func NewPacer(now time.Time, interval time.Duration) *Pacer {
 func (p *Pacer) Handle(now time.Time, from Task, m *Message) {
 	switch {
 	case m.Status != nil:
-		p.subscribers[from] = m.Status
+		p.subscribers[from], p.unanswered = m.Status, false
 	case m.Hold != nil && m.Hold.After >= p.checkpoint: // Otherwise a barrier is on its way.
 		if len(p.holds) == 0 {
 			p.heldAt = now
@@ -136,7 +139,7 @@ func (p *Pacer) Plan(now time.Time, hurry, unchanged bool) (out []Delivery) {
 		p.choose(inputs, hurry)
 	}
 	if s := p.step; s != nil && !s.sent {
-		s.sent = true
+		s.sent, p.unanswered = true, true
 		for _, t := range tasks {
 			if goal := s.goals[t.Vertex]; goal != 0 {
 				out = append(out, Delivery{t, Message{Goal: goal}})
@@ -290,6 +293,10 @@ func (p *Pacer) Wake() time.Time {
 // Quiet reports whether the table is unchanged, and neither its inputs nor its readers need a checkpoint.
 func (p *Pacer) Quiet() bool { return p.quiet }
 
+// Stepped reports whether the end of a step has caused the latest checkpoint. The tasks then usually stay unchanged
+// until the next step.
+func (p *Pacer) Stepped() bool { return p.led && p.logs == 0 }
+
 // Moving reports whether a checkpoint would now be within a step.
 func (p *Pacer) Moving() bool { return p.step != nil && !p.step.done }
 
@@ -298,7 +305,10 @@ func (p *Pacer) JoinsLog() bool { return p.logs > 0 && p.logs+len(p.subscribers)
 
 // NotBefore returns the time until which even a checkpoint that is due or hurried should wait, or zero.
 func (p *Pacer) NotBefore() time.Time {
-	if p.Moving() {
+	switch {
+	case p.Moving() && p.unanswered && p.logs == 0:
+		return p.step.began.Add(deliveryPatience)
+	case p.Moving():
 		return p.step.began.Add(patience)
 	}
 	return time.Time{}
