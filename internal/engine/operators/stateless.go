@@ -211,11 +211,12 @@ func FlatMapRef[T, U any](b *Base, f func(*T, func(U)) error) any {
 func (n *flatMapRefOperator[T, U]) Record(v *T, ts int64) {
 	*n.base.active = n.base.index
 	n.base.Timestamp = ts
-	n.base.AllowEmits()
+	// The job's package instantiates this method, and the compiler would not inline AllowEmits and ForbidEmits there.
+	n.base.guard.forbidden = false
 	if err := n.f(v, n.emit); err != nil {
 		n.base.Fail(err)
 	}
-	n.base.ForbidEmits()
+	n.base.guard.forbidden = true
 }
 
 func (n *flatMapRefOperator[T, U]) End() {
