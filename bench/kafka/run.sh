@@ -22,7 +22,7 @@ if [ -n "${FLINK_HOME:-}" ]; then
   fi
 fi
 if [[ " $* " = *" -latency "* ]]; then
-  # With the small heap of the tests, the pauses of the broker's garbage collector would decide the p99 of both engines.
+  # With a small heap, the pauses of the broker's garbage collector can decide the p99 of both engines.
   export KAFKA_JVM_OPTIONS=${KAFKA_JVM_OPTIONS:-"-Xms3g -Xmx3g -Xmn2g -XX:+UseG1GC -XX:+AlwaysPreTouch \
     -Dorg.slf4j.simpleLogger.log.kafka.coordinator.transaction=warn"}
 fi
