@@ -115,7 +115,7 @@ func (c *checkpoints) cleanShared(ctx context.Context, kept, there []int64) erro
 		meta, err := checkpoint.Read(ctx, c.storage, at, c.roots()...)
 		// A checkpoint that this job has claimed is in another folder. One that the next job has claimed may be half
 		// deleted by now, and that job knows nothing of this one's leftovers.
-		if core.KindOf(err) == core.NotFound && (!slices.Contains(there, n) || c.hasOwnMark(ctx)) {
+		if core.KindOf(err) == core.NotFound && (!slices.Contains(there, n) || c.isHalfDeleted(ctx, at)) {
 			continue
 		}
 		if err != nil {
@@ -126,6 +126,18 @@ func (c *checkpoints) cleanShared(ctx context.Context, kept, there []int64) erro
 		}
 	}
 	return c.deleteFiles(ctx, slices.DeleteFunc(files, func(f string) bool { return needed[f] }))
+}
+
+// isHalfDeleted reports whether one listing shows files of a checkpoint, but no metadata. A storage that is out of
+// sight for a moment cannot give that answer.
+func (c *checkpoints) isHalfDeleted(ctx context.Context, location string) bool {
+	folder, err := c.storage.Open(ctx, location)
+	if err != nil {
+		return false
+	}
+	entries, err := folder.List(ctx)
+	return err == nil && len(entries) > 0 &&
+		!slices.ContainsFunc(entries, func(e storage.Entry) bool { return e.Name == checkpoint.MetadataName })
 }
 
 // complete reports whether the subfolder name holds a complete checkpoint.
