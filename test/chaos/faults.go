@@ -233,6 +233,10 @@ func cutPower(r *run, victims []*node, _ *rand.Rand, meanwhile func() error) err
 	if err := r.site.CutPower(hosts...); err != nil {
 		return err
 	}
+	// A daemon that was just starting may have stopped before it entered its host, where CutPower looks for it.
+	for _, n := range victims {
+		site.Signal(syscall.SIGKILL, n.PID()...)
+	}
 	err := meanwhile()
 	for _, h := range hosts {
 		err = errors.Join(err, h.Boot())
