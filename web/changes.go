@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/internal/leader/monitor"
 	"github.com/flink-go/flink-go/scheduler"
 )
 
@@ -32,4 +33,19 @@ func changesView(j *scheduler.ArchivedJob) rest.Changes {
 		}
 	}
 	return out
+}
+
+// titledChanges names the vertices that still exist as the rest of an explanation does.
+func titledChanges(j *scheduler.ArchivedJob) []rest.Change {
+	all := changesView(j).Changes
+	if j.Graph == nil {
+		return all
+	}
+	titles := monitor.VertexTitles(monitor.Operators(j.Graph))
+	for _, c := range all {
+		for i, v := range c.Vertices {
+			c.Vertices[i].Name = cmp.Or(titles[v.ID], v.Name)
+		}
+	}
+	return all
 }

@@ -43,7 +43,7 @@ func (s *Server) explain(ctx context.Context, q *query) (any, error) {
 	}
 	out.Memory = memoryView(f)
 	if len(j.Changes) > 0 {
-		out.Changes = new(changesView(j).Changes)
+		out.Changes = new(titledChanges(j))
 	}
 	if warnings := warningsView(j); len(warnings) > 0 {
 		out.Warnings = &warnings
