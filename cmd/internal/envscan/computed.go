@@ -48,7 +48,8 @@ func (s *scan) computedNames(readers map[uint64]bool) (c computedNames) {
 		c.prefixes = append(c.prefixes, asName(prefix)+"_")
 	}
 	c.prefixes = slices.DeleteFunc(c.prefixes, func(p string) bool { return len(p) < 2 || !strings.HasSuffix(p, "_") })
-	if s.links(viper + "(*Viper).AutomaticEnv") {
+	// flink-go uses viper too, and the linker keeps all its methods in a program that calls methods by reflection.
+	if s.links(viper+"(*Viper).AutomaticEnv") && len(s.callsOf(s.named(viper))) > 0 {
 		computes, c.bare = true, !s.links(viper+"(*Viper).SetEnvPrefix")
 		getters := s.named(viper+"Get", viper+"(*Viper).Get", viper+"SetDefault", viper+"(*Viper).SetDefault",
 			viper+"(*Viper).IsSet", viper+"(*Viper).BindPFlag", viper+"(*Viper).BindFlagValue")

@@ -36,15 +36,21 @@ func TestNotAGoProgram(t *testing.T) {
 	}
 }
 
-func TestComputedNamesAndFiles(t *testing.T) {
+func scanOf(t *testing.T, program string) *Program {
+	t.Helper()
 	binary := filepath.Join(t.TempDir(), "program")
-	if out, err := exec.Command("go", "build", "-o", binary, "./testdata/computed").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-o", binary, program).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	p, err := Scan(binary)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return p
+}
+
+func TestComputedNamesAndFiles(t *testing.T) {
+	p := scanOf(t, "./testdata/computed")
 	for name, want := range map[string]string{
 		"SHOP_PORT": "reads", "SHOP_DB_HOST": "reads", "SHOP_MIN_AMOUNT": "reads",
 		"LIMIT_EU": "may read", "SHARD_3": "may read", "SHOP_OTHER": "may read", "FROM_TABLE": "may read",
@@ -67,5 +73,11 @@ func TestComputedNamesAndFiles(t *testing.T) {
 	}
 	if !p.UsesCalendar {
 		t.Error("the use of the local zone was not found")
+	}
+}
+
+func TestLinkingViperComputesNoNames(t *testing.T) {
+	if scanOf(t, "./testdata/linked").MayRead("SHOP_PORT") {
+		t.Error("a constant was taken for the beginning of a name")
 	}
 }
