@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/flink-go/flink-go/api/job"
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/api/stream/streamtest"
 	"github.com/flink-go/flink-go/api/stream/window"
@@ -79,4 +80,32 @@ func TestStreamtestClosesWindowsBehindAnInput(t *testing.T) {
 			h.Want("view:spent", minute{Key: "ann", Window: window.Window{Start: 60_000, End: 120_000}, Value: 70})
 		})
 	}
+}
+
+func TestRecordFromTheFutureMakesNoOthersLate(t *testing.T) {
+	for _, name := range []string{"From", "Distinct"} {
+		t.Run(name, func(t *testing.T) {
+			dir, now := t.TempDir(), int(time.Now().Unix())
+			for round, lead := range []int{3600, 50 * 365 * 86400} {
+				g := start(t, dir, func(env *stream.Env) { showLast(minutesOf(timedInputs()[name](env))) })
+				orders, spent := openShop(t, g.Client())
+				at := now + 120*round // A clock that is a little ahead still closes windows.
+				must(orders.Send(t.Context(), order{fmt.Sprint("wrong", at), "bob", now + lead}))
+				must(orders.Send(t.Context(), order{fmt.Sprint(at), "ann", at}))
+				wantSpent(t, spent, "ann", at, must(orders.Send(t.Context(), order{fmt.Sprint("next", at), "cy", at + 60})))
+				wantError(t, g.stop(), job.ErrStopped)
+				wantText(t, &g.log, "has an event time in the future")
+			}
+		})
+	}
+}
+
+func TestStreamtestTakesTodaysRecordsAsAJobDoes(t *testing.T) {
+	now := time.Now().Truncate(time.Minute)
+	h := streamtest.New(t, func(env *stream.Env) { showLast(minutesOf(timedInputs()["Distinct"](env))) })
+	for _, lead := range []int{3600, 0, 60} {
+		h.Send("input:orders", order{fmt.Sprint(lead), "ann", int(now.Unix()) + lead})
+	}
+	current := window.Window{Start: now.UnixMilli(), End: now.Add(time.Minute).UnixMilli()}
+	h.Want("view:spent", minute{Key: "ann", Window: current, Value: int(now.Unix())})
 }

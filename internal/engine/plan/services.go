@@ -95,6 +95,9 @@ func (p *Plan) prepareServices() {
 		for _, e := range n.Inputs {
 			pushed[i], endless[i] = pushed[i] || pushed[e.Source.Index], endless[i] || endless[e.Source.Index]
 		}
+		if n.strategy != nil && n.strategy.NewGenerator == nil && !n.embedded {
+			n.strategy.Pushed = pushed[i]
+		}
 		switch {
 		case s.inputs[n] != "" && p.IsBatch():
 			n.Fault("input %q has no end, so the job must run in Streaming mode", s.inputs[n])
@@ -119,18 +122,21 @@ func (p *Plan) prepareServices() {
 	}
 	if len(s.inputs) > 0 {
 		p.keepCheckpoints()
-		p.keepOrderUntilEventTime(pushed)
+		p.keepPushedOrder(pushed)
 	}
 }
 
-// keepOrderUntilEventTime leaves pushed records in one subtask up to their EventTime, unless the program distributes
-// them. Otherwise a subtask that has not got the latest record would hold back the watermark.
-func (p *Plan) keepOrderUntilEventTime(pushed []bool) {
+// keepPushedOrder leaves pushed records in one subtask up to their EventTime and KeyBy, unless the program distributes
+// them. Otherwise a subtask that has not got the latest record would hold back the watermark, and the records of a key
+// could overtake each other.
+func (p *Plan) keepPushedOrder(pushed []bool) {
 	leadsThere := make([]bool, len(p.nodes))
 	for i, n := range slices.Backward(p.nodes) {
 		leadsThere[i] = leadsThere[i] || n.Verb == eventTimeVerb
 		for _, e := range n.Inputs {
-			leadsThere[e.Source.Index] = leadsThere[e.Source.Index] || leadsThere[i] && isOpen(e)
+			if e.Strategy == graph.Hash || leadsThere[i] && isOpen(e) {
+				leadsThere[e.Source.Index] = true
+			}
 		}
 	}
 	distributes := func(e graph.StreamEdge) bool { return !isOpen(e) || e.Source.Parallelism != 1 }

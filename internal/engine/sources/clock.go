@@ -18,7 +18,7 @@ type Clock struct {
 	strategy *Strategy
 	pace     Pace
 	limit    int64        // splits further than that are not read
-	horizon  int64        // the wall clock plus MaxAhead, when it was last read
+	horizon  int64        // the wall clock plus MaxAhead or maxClockSkew, when it was last read
 	pending  func() int64 // the least watermark of splits that are not open; maxWatermark: there are none
 	onHeard  func()       // called at the first record since listen; may be nil
 
@@ -45,7 +45,7 @@ type Clock struct {
 	idlers atomic.Int64 // splits that are idle
 	paused atomic.Int64 // splits that are too far ahead
 
-	sawZeroTime bool
+	sawZeroTime, sawFuture bool
 }
 
 // newClock returns a clock without splits. In batch mode it gets none, and only checks timestamps.

@@ -288,7 +288,7 @@ func (n *Source) read(s *split, limit int) Status {
 // pull runs the per-record loop and handles everything that interrupts it.
 func (n *Source) pull(s *split, limit int) Status {
 	e := n.own
-	simple := e != nil && e.Head == nil && e.Current.Generator.Typed == nil && e.strategy.MaxAhead == 0 &&
+	simple := e != nil && e.Head == nil && e.Current.Generator.Typed == nil && !e.strategy.guarded() &&
 		e.limit == maxWatermark
 	for limit > 0 {
 		o := n.cfg.Read(s.reader, limit, e, simple)

@@ -83,6 +83,8 @@ func (e *Clock) Observe(ts int64) {
 	proven := ts
 	if e.strategy.MaxAhead > 0 {
 		proven = e.plausible(c, ts)
+	} else if e.strategy.Pushed && e.isInFuture(ts) {
+		proven = noTimestamp
 	}
 	c.Latest = max(c.Latest, proven)
 	// Otherwise the pace would decide whether the record is late.
@@ -93,7 +95,7 @@ func (e *Clock) Observe(ts int64) {
 
 // hear handles the first record since listen.
 func (e *Clock) hear(c *SplitClock) {
-	e.heard, e.fresh, e.steady = true, true, e.strategy.MaxAhead == 0
+	e.heard, e.fresh, e.steady = true, true, !e.strategy.guarded()
 	e.repeat()
 	c.silent = time.Time{}
 	if c.idle {
@@ -122,6 +124,25 @@ func (e *Clock) plausible(c *SplitClock, ts int64) int64 {
 	}
 	c.outlier = ts
 	return min(previous, ts)
+}
+
+// maxClockSkew is how far a pushed record may be ahead of the wall clock, and still move the watermark.
+const maxClockSkew = 10 * time.Minute
+
+// isInFuture finds the pushed record that would make all later ones late. Checkpoints keep the watermark, so no restart
+// would mend that.
+func (e *Clock) isInFuture(ts int64) bool {
+	if ts > e.horizon { // The clock of a test begins in the past, while its records may have today's date.
+		now := max(e.host.Op.Task.Now().UnixMilli(), time.Now().UnixMilli())
+		e.horizon = now + maxClockSkew.Milliseconds()
+	}
+	if ts > e.horizon && !e.sawFuture {
+		e.sawFuture = true
+		e.host.log().Warn("a pushed record has an event time in the future, so it closes no windows: correct the "+
+			"sender's clock, or allow a larger lead with MaxAhead", "eventTime", time.UnixMilli(ts).UTC(),
+			"allowed", maxClockSkew)
+	}
+	return ts > e.horizon
 }
 
 // Punctuate sends the watermark that the generator emitted for the record, after that record.

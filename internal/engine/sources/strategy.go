@@ -21,12 +21,16 @@ type Strategy struct {
 	SourceTime   bool             // timestamps come from the reader
 	Delay        int64            // by which records may be out of order
 	MaxAhead     int64            // 0: no bound
+	Pushed       bool             // clients send the records, so the job cannot read them again
 	NewGenerator func() Generator // nil: the watermark follows the latest record
 	Idle         time.Duration    // 0: never
 	Group        string           // of alignment, "": none
 	Drift        int64
 	Divider      Divider // zero unless records hold many rows
 }
+
+// guarded reports whether a record's timestamp may be too far ahead to move the watermark.
+func (s *Strategy) guarded() bool { return s.MaxAhead > 0 || s.Pushed }
 
 // Generator is the custom watermark generator of one split.
 type Generator struct {
