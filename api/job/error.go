@@ -3,6 +3,7 @@ package job
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/flink-go/flink-go/core"
 )
@@ -29,8 +30,18 @@ func (e *ExecutionError) Error() string {
 	case e.Err == nil:
 		return fmt.Sprintf("job %s ended as %s", e.JobID, e.Status)
 	default:
-		return fmt.Sprintf("job %s ended as %s: %v", e.JobID, e.Status, e.Err)
+		return fmt.Sprintf("job %s ended as %s: %v%s", e.JobID, e.Status, e.Err, e.position())
 	}
+}
+
+// position names the innermost line of the stack, for a program that only logs the error.
+func (e *ExecutionError) position() string {
+	_, frames, _ := strings.Cut(e.Stack, "\n\t")
+	line, _, _ := strings.Cut(frames, "\n")
+	if !strings.Contains(line, ".go:") {
+		return ""
+	}
+	return " (at " + line + ")"
 }
 
 func (e *ExecutionError) Unwrap() error { return e.Err }

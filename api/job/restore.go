@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/graph/compat"
 	"github.com/flink-go/flink-go/internal/control/change"
 	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/internal/control/staging"
@@ -63,12 +64,18 @@ func (r *role) restored(
 			err = e.Err // there is no job yet
 		}
 		if r.name == "" && fitsWithConsent(meta, c.Job) {
-			err = fmt.Errorf("%w\nIn place of that flag, an embedded job takes the setting %s=true", err,
+			err = fmt.Errorf("%w\nIn place of that flag, an embedded job takes the setting %s=true (for example "+
+				"in FLINKGO_EXECUTION_STATE_RECOVERY_IGNORE_UNCLAIMED_STATE)", err,
 				conf.ExecutionStateRecoveryIgnoreUnclaimed.Key)
 		}
 		return nil, core.E("start from", core.Invalid, meta.URL, err)
 	}
 	c.Job.Warnings = append(c.Job.Warnings, v.Warnings...)
+	for _, s := range v.States { // Unlike a flag, a setting stays in effect when its reason is long forgotten.
+		if r.name == "" && v.UsesConsent && s.Outcome == compat.Dropped {
+			c.Job.Warnings = append(c.Job.Warnings, s.String())
+		}
+	}
 	warnOfInputs(ctx, registry, meta, c.Job)
 	if err := meta.CheckFiles(ctx); core.KindOf(err) == core.Invalid {
 		return nil, fmt.Errorf("start from %s: %w", meta.URL, err)

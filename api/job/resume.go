@@ -34,7 +34,8 @@ func withResume(c *conf.Config, dir string) (*conf.Config, error) {
 func (r *role) openResume(ctx context.Context, registry *storage.Registry, sg *graph.StreamGraph) error {
 	settings := &sg.Config.Checkpointing
 	if settings.Interval <= 0 || settings.Directory == "" {
-		return fmt.Errorf("%s needs periodic checkpoints in a durable directory: set %s and %s",
+		return fmt.Errorf("job.Resume (%s) needs periodic checkpoints in a durable directory: call "+
+			"env.Checkpointing(stream.Every(...)) and job.Resume(dir), or set %s and %s",
 			conf.ExecutionStateRecoveryResume.Key, conf.ExecutionCheckpointingInterval.Key,
 			conf.ExecutionCheckpointingDir.Key)
 	}
@@ -82,6 +83,10 @@ func (r *role) beginResume(ctx context.Context, job *graph.JobGraph) (err error)
 		return nil
 	}
 	r.options.say(fmt.Sprintf("Resuming from %s.", job.Restore.Path))
+	if r.configured.Path != "" && run.From.URL != "" {
+		r.options.say(fmt.Sprintf("%s applies only to the first start. To start from it now, move away %s.",
+			conf.ExecutionStateRecoveryPath.Key, run.Dir))
+	}
 	if job.Fallbacks, err = run.Fallbacks(ctx, job, r.configured); err != nil || len(job.Fallbacks) > 0 {
 		return err // the job deletes them once a later checkpoint is final
 	}

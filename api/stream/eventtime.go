@@ -24,8 +24,9 @@ type WatermarkStrategy[T any] struct {
 // watermarkRules is the part of a WatermarkStrategy that does not depend on the record type.
 type watermarkRules struct {
 	sources.Strategy
-	made    bool // by one of the functions that make strategies
-	delayed bool // OutOfOrder was called
+	made    bool          // by one of the functions that make strategies
+	delayed bool          // OutOfOrder was called
+	tiny    time.Duration // its argument, if that is less than a millisecond
 	faults  []string
 }
 
@@ -82,7 +83,10 @@ func SourceTime[T any]() WatermarkStrategy[T] {
 // OutOfOrder sets bounded out-of-orderness: the watermark trails the highest timestamp by d plus one millisecond.
 func (s WatermarkStrategy[T]) OutOfOrder(d time.Duration) WatermarkStrategy[T] {
 	s.rules.delayed = s.rules.require(d >= 0, "OutOfOrder(%v): want at least 0", d)
-	s.rules.Delay = d.Milliseconds()
+	s.rules.Delay, s.rules.tiny = d.Milliseconds(), 0
+	if d < time.Millisecond {
+		s.rules.tiny = d
+	}
 	if d%time.Millisecond > 0 { // a part of a millisecond counts as one
 		s.rules.Delay++
 	}
@@ -93,6 +97,8 @@ func (s WatermarkStrategy[T]) OutOfOrder(d time.Duration) WatermarkStrategy[T] {
 // records late. A record more than d ahead of the latest one of its split advances the watermark only when the next
 // record confirms the jump, and so does the first record. A record more than d ahead of the wall clock never does. All
 // records are still emitted with their own timestamps.
+//
+// Without it, only the records of a pushed input have a bound: 10 minutes ahead of the wall clock.
 func (s WatermarkStrategy[T]) MaxAhead(d time.Duration) WatermarkStrategy[T] {
 	s.rules.require(d >= time.Millisecond, "MaxAhead(%v): want at least 1ms", d)
 	s.rules.MaxAhead = d.Milliseconds()
@@ -177,6 +183,10 @@ func (r *watermarkRules) check(p *plan.Plan) {
 	r.require(r.NewGenerator == nil || r.MaxAhead == 0, builtIn, "MaxAhead")
 	for _, f := range r.faults {
 		p.Fault("EventTime: %s", f)
+	}
+	if r.tiny > 0 {
+		p.Warn(fmt.Sprintf("EventTime: OutOfOrder(%v) lets records be only a millisecond out of order: if the number "+
+			"lacks its unit, multiply it by one such as time.Second", r.tiny))
 	}
 }
 

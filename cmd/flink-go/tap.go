@@ -161,6 +161,9 @@ func operatorList(operators []rest.Operator) string {
 	names := make([]string, len(operators))
 	for i, o := range operators {
 		names[i] = o.ID.String()[:8] + " " + printable(o.Name)
+		if o.Label != "" {
+			names[i] += fmt.Sprintf(" %q", o.Label)
+		}
 	}
 	return strings.Join(names, "; ")
 }

@@ -47,6 +47,8 @@ type Spec struct {
 	InFront bool
 	// Stamps says that results have a timestamp even if the records have none.
 	Stamps bool
+	// NeedsEventTime says that a record without a timestamp fails the job.
+	NeedsEventTime bool
 	// New makes the operator of one subtask.
 	New func(b *Base) (Operator, error)
 }

@@ -45,7 +45,8 @@ type Node struct {
 	clock    *Node             // the one source or EventTime from which all its watermarks come; nil if there are several
 	timing   timing            // its own; StreamGraph raises it to that of the inputs
 	// afterUntimed says that records of an untimed edge reach the node.
-	afterUntimed bool
+	afterUntimed   bool
+	needsEventTime bool // see operators.Spec
 
 	calls    []any            // see Plan.NextCalls
 	edgeKeys []*operators.Key // for each of Inputs; see part.key

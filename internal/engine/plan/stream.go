@@ -167,6 +167,7 @@ func (f *Stream) Add(spec operators.Spec) *Stream {
 	n.Emission, n.emits, n.Order, n.sides = operator.EmissionCounted, spec.Emits, spec.Order, new([]sideTag)
 	n.keyAtATime, n.emitsPerKey, n.wholeInput = spec.KeyAtATime && f.key != nil, spec.EmitsPerKey, spec.WholeInput
 	n.Stateful = n.Stateful || spec.WholeInput
+	n.needsEventTime = spec.NeedsEventTime
 	if spec.Stamps {
 		n.timing = stamped
 	}

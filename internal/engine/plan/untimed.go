@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/flink-go/flink-go/graph"
@@ -35,6 +36,7 @@ func (n *Node) MayMakeWatermarks() { n.timing = marked }
 
 // exemptUntimed finds the edges that would hold back a watermark forever, although it cannot make their records late.
 // A bounded input keeps its hold: that ends by itself, and a program may rely on timers that wait for it.
+// It also warns of windows that can never close.
 func (p *Plan) exemptUntimed() {
 	reachesSQL := make([]bool, len(p.nodes))
 	for i, n := range slices.Backward(p.nodes) {
@@ -61,6 +63,10 @@ func (p *Plan) exemptUntimed() {
 		for k := range n.Inputs {
 			e := &n.Inputs[k]
 			from := p.nodes[e.Source.Index]
+			if n.needsEventTime && from.timing == timeless && endless[from.Index] {
+				p.Warn(fmt.Sprintf("%s: %q has event-time windows, but its input has no event time: give it the stream "+
+					"that stream.EventTime returns, or use ProcessingTime", n.Position, n.Name))
+			}
 			e.Untimed = hasTime && exempt(*e)
 			n.afterUntimed = n.afterUntimed || e.Untimed || from.afterUntimed
 			n.timing, endless[i] = max(n.timing, from.timing), endless[i] || endless[from.Index]

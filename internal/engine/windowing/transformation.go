@@ -61,7 +61,7 @@ func (t *Transformation) Add() operators.Stream {
 
 func (t *Transformation) operator(open func(subtask) operators.Operator) operators.Spec {
 	return operators.Spec{Verb: t.Verb, Output: t.Output, Emits: operators.Stored, KeyAtATime: !t.Spec.Processing,
-		EmitsPerKey: !t.Spec.needsGeneral(), Stamps: true,
+		EmitsPerKey: !t.Spec.needsGeneral(), Stamps: true, NeedsEventTime: !t.Spec.Processing && !t.Spec.endless(),
 		New: func(b *operators.Base) (operators.Operator, error) { return open(newSubtask(b, t)), nil }}
 }
 

@@ -42,7 +42,14 @@ func (l *Local) Locate(_ context.Context, name Name) (*Location, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.all[name] == nil {
-		return nil, NotFound.Because("the job has no %s of that name", name.Kind)
+		var others []string
+		for other := range l.all {
+			if other.Kind == name.Kind {
+				others = append(others, other.Text)
+			}
+		}
+		slices.Sort(others)
+		return nil, NotFound.Because("the job has no %s of that name; its %[1]ss are %q", name.Kind, others)
 	}
 	return Locate(l.all[name], time.Now())
 }

@@ -22,8 +22,6 @@ type Part struct {
 	Type string `json:"type"` // string, integer, number, boolean, array, map, object or any
 }
 
-func (p Part) String() string { return p.Path + " " + p.Type }
-
 // ShapeOf describes a type, and refuses one that JSON cannot carry.
 func ShapeOf(t reflect.Type) (Shape, error) {
 	if err := exported.Check(t, "json"); err != nil {
@@ -119,9 +117,21 @@ func (s Shape) Within(job Shape) error {
 			return p.Type == own.Type || p.Type == "any" || own.Type == "any" || isNumber(p) && isNumber(own)
 		}
 		if !slices.ContainsFunc(job, fits) {
-			return Mismatch.Because("the client has [%s], which is not in the job's %s: use the job's names and "+
-				"types, and upgrade the job before a client that has a new field", own, job)
+			return Mismatch.Because("in JSON, the client's type has %s, but the job's has %s: use the job's names "+
+				"and types, and upgrade the job before a client that has a new field", Shape{own}, job)
 		}
 	}
 	return nil
+}
+
+// String lists the parts for a reader who does not know JSON paths.
+func (s Shape) String() string {
+	var parts []string
+	for _, p := range s {
+		name := cmp.Or(strings.TrimLeft(p.Path, "$."), "a value")
+		if p != (Part{"$", "object"}) || len(s) == 1 {
+			parts = append(parts, fmt.Sprintf("%s (%s)", name, p.Type))
+		}
+	}
+	return strings.Join(parts, ", ")
 }
