@@ -98,7 +98,7 @@ func (s WatermarkStrategy[T]) OutOfOrder(d time.Duration) WatermarkStrategy[T] {
 // record confirms the jump, and so does the first record. A record more than d ahead of the wall clock never does. All
 // records are still emitted with their own timestamps.
 //
-// Without it, only the records of a pushed input have a bound: 10 minutes ahead of the wall clock.
+// Without it, only the records of a pushed input have a bound: one minute ahead of the wall clock.
 func (s WatermarkStrategy[T]) MaxAhead(d time.Duration) WatermarkStrategy[T] {
 	s.rules.require(d >= time.Millisecond, "MaxAhead(%v): want at least 1ms", d)
 	s.rules.MaxAhead = d.Milliseconds()

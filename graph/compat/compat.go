@@ -277,8 +277,8 @@ func (c *comparison) internalSection(was, is snapshot.Section, declared bool, no
 			c.state(&keyed.State{Name: was.Name, Value: schemas[i]}, &keyed.State{Value: wanted[i]})
 		}
 	case before != "" && after != "" && before != after:
-		c.add(was.Name, string(was.Kind), Refused, fmt.Sprintf("there are open %s, and they are %s now: give the operator "+
-			"another uid, and allow state that is not restored", before, after))
+		c.add(was.Name, string(was.Kind), Refused, fmt.Sprintf("there are open %s, and they are %s now: to drop them, "+
+			"give the operator another uid, and allow state that is not restored", before, after))
 	case timeLimitOf(is) < timeLimitOf(was):
 		c.add(was.Name, string(was.Kind), Refused, fmt.Sprintf("there are open %s, which may be older than the "+
 			"shorter time limit allows: keep the limit, or give the operator another uid", before))

@@ -31,7 +31,7 @@ func TestSettings(t *testing.T) {
 		want     string
 	}{
 		"the same": {"1m", "1m", "kept"},
-		"others": {"1m", "2m", "refused: there are open 1m, and they are 2m now: give the operator " +
+		"others": {"1m", "2m", "refused: there are open 1m, and they are 2m now: to drop them, give the operator " +
 			"another uid, and allow state that is not restored"},
 		"nothing depends on them":    {"", "2m", ""},
 		"the operator has none":      {"1m", "", "dropped"}, // the operator would not read the section

@@ -58,8 +58,9 @@ func dropping(f *Facts) (Finding, bool) {
 		found.Sentence += "."
 		w, _ := v.watermark()
 		if found.Cause == LateRecords && w != maxWatermark && w > f.Now+time.Minute.Milliseconds() {
-			found.Sentence += " Checkpoints keep its watermark of " + clock(w) + ", so start the corrected job from " +
-				"an earlier savepoint, which repeats the output since then, or refill it if it is SQL."
+			found.Sentence += " Checkpoints keep its watermark of " + clock(w) + ", so records are late until then. " +
+				"If its input can be read again, which pushed records cannot, start the corrected job from an " +
+				"earlier savepoint, which repeats the output since then, or refill it if it is SQL."
 		}
 		return found, true
 	})

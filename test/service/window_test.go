@@ -86,10 +86,10 @@ func TestRecordFromTheFutureMakesNoOthersLate(t *testing.T) {
 	for _, name := range []string{"From", "Distinct"} {
 		t.Run(name, func(t *testing.T) {
 			dir, now := t.TempDir(), int(time.Now().Unix())
-			for round, lead := range []int{3600, 50 * 365 * 86400} {
+			for round, lead := range []int{540, 50 * 365 * 86400} {
 				g := start(t, dir, func(env *stream.Env) { showLast(minutesOf(timedInputs()[name](env))) })
 				orders, spent := openShop(t, g.Client())
-				at := now + 120*round // A clock that is a little ahead still closes windows.
+				at := now - 150 + 120*round // The last record is a little ahead, and still closes its window.
 				must(orders.Send(t.Context(), order{fmt.Sprint("wrong", at), "bob", now + lead}))
 				must(orders.Send(t.Context(), order{fmt.Sprint(at), "ann", at}))
 				wantSpent(t, spent, "ann", at, must(orders.Send(t.Context(), order{fmt.Sprint("next", at), "cy", at + 60})))

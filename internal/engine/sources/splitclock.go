@@ -114,6 +114,7 @@ func (e *Clock) listen(c *SplitClock) { e.Current, e.heard, e.steady = c, false,
 func (e *Clock) plausible(c *SplitClock, ts int64) int64 {
 	if ts > e.horizon {
 		if e.horizon = plus(e.host.Op.Task.Now().UnixMilli(), e.strategy.MaxAhead); ts > e.horizon {
+			e.warnOfFuture(ts, time.Duration(e.strategy.MaxAhead)*time.Millisecond)
 			return noTimestamp
 		}
 	}
@@ -127,7 +128,7 @@ func (e *Clock) plausible(c *SplitClock, ts int64) int64 {
 }
 
 // maxClockSkew is how far a pushed record may be ahead of the wall clock, and still move the watermark.
-const maxClockSkew = 10 * time.Minute
+const maxClockSkew = time.Minute
 
 // isInFuture finds the pushed record that would make all later ones late. Checkpoints keep the watermark, so no restart
 // would mend that.
@@ -136,13 +137,19 @@ func (e *Clock) isInFuture(ts int64) bool {
 		now := max(e.host.Op.Task.Now().UnixMilli(), time.Now().UnixMilli())
 		e.horizon = now + maxClockSkew.Milliseconds()
 	}
-	if ts > e.horizon && !e.sawFuture {
-		e.sawFuture = true
-		e.host.log().Warn("a pushed record has an event time in the future, so it closes no windows: correct the "+
-			"sender's clock, or allow a larger lead with MaxAhead", "eventTime", time.UnixMilli(ts).UTC(),
-			"allowed", maxClockSkew)
+	if ts > e.horizon {
+		e.warnOfFuture(ts, maxClockSkew)
 	}
 	return ts > e.horizon
+}
+
+func (e *Clock) warnOfFuture(ts int64, allowed time.Duration) {
+	if !e.sawFuture {
+		e.sawFuture = true
+		e.host.log().Warn("a record has an event time in the future, so it closes no windows: check its unit and its "+
+			"sender's clock; only if all records are meant to be that far ahead, allow it with MaxAhead",
+			"eventTime", time.UnixMilli(ts).UTC().String(), "allowed", allowed)
+	}
 }
 
 // Punctuate sends the watermark that the generator emitted for the record, after that record.

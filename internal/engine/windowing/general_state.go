@@ -103,5 +103,6 @@ func (e *generalOperator) Declare(w snapshot.Writer) error {
 }
 
 func otherWindows(was, now string) error {
-	return fmt.Errorf("the checkpoint has open %s, and they are %s now: give the operator another uid", was, now)
+	return fmt.Errorf("the checkpoint has open %s, and they are %s now: to drop them, give the operator another uid, "+
+		"and allow state that is not restored", was, now)
 }
