@@ -21,6 +21,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/flink-go/flink-go/graph/keyed"
+	"github.com/flink-go/flink-go/internal/sys/fsync"
 	"github.com/flink-go/flink-go/internal/sys/lazy"
 	"github.com/flink-go/flink-go/runtime/state/hashlog"
 )
@@ -720,8 +721,9 @@ func inParallel(ctx context.Context, n int, f func(ctx context.Context, i int) e
 // errDamaged means that a fetched file has the wrong length or checksum.
 var errDamaged = errors.New("the file is damaged")
 
-// fetch downloads a file into dir and verifies it. The pieces of a segment are written into one file.
-func fetch(ctx context.Context, files keyed.Files, f manifestFile, dir string) error {
+// fetch downloads a file into dir and verifies it. The pieces of a segment are written into one file. paced is
+// for a download beside running tasks; see pacedWriter.
+func fetch(ctx context.Context, files keyed.Files, f manifestFile, dir string, paced bool) error {
 	path, at := filepath.Join(dir, f.Name), int64(0)
 	mode := os.O_WRONLY | os.O_CREATE | os.O_EXCL
 	p, ok := pieceOf(f.Name)
@@ -748,12 +750,16 @@ func fetch(ctx context.Context, files keyed.Files, f manifestFile, dir string) e
 	defer func() { _ = in.Close() }() // read-only
 	sum, left := newSum(), &io.LimitedReader{R: in, N: f.Length + 1}
 	stored := io.TeeReader(left, sum)
+	var to io.Writer = io.NewOffsetWriter(out, at)
+	if paced {
+		to = &pacedWriter{to: to, sync: func() error { return fsync.Data(out) }}
+	}
 	var unpacked error
 	if p.s2 {
-		unpacked = decompress(io.NewOffsetWriter(out, at), stored, p.to-p.from)
+		unpacked = decompress(to, stored, p.to-p.from)
 		_, err = io.Copy(io.Discard, stored) // read the rest, because a checksum error is more informative
 	} else {
-		_, err = io.Copy(io.NewOffsetWriter(out, at), stored)
+		_, err = io.Copy(to, stored)
 	}
 	if err := errors.Join(err, out.Close()); err != nil {
 		return fail(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/flink-go/flink-go/internal/sys/fsync"
 	"github.com/flink-go/flink-go/runtime/state/hashlog"
 )
 
@@ -31,8 +32,9 @@ func TestPiecesAreFetched(t *testing.T) {
 				t.Errorf("%d bytes of %d are left", file.Length, size)
 			}
 			p := piece{seq: 1, from: 8, to: 8 + int64(size), s2: s2}
-			dir := t.TempDir()
-			if err := fetch(t.Context(), files, manifestFile{Name: p.name(), Path: file.Path, Length: file.Length, CRC32C: file.CRC32C}, dir); err != nil {
+			listed := manifestFile{Name: p.name(), Path: file.Path, Length: file.Length, CRC32C: file.CRC32C}
+			dir, syncs := t.TempDir(), fsync.Count()+int64(size/bytesPerSync)
+			if err := fetch(t.Context(), files, listed, dir, true); err != nil {
 				t.Fatal(err)
 			}
 			got, err := os.ReadFile(filepath.Join(dir, hashlog.Name(1)))
@@ -40,9 +42,13 @@ func TestPiecesAreFetched(t *testing.T) {
 				t.Errorf("%d bytes (compressed: %v) became %d, error %v", size, s2, len(got)-8, err)
 			}
 			p.to++
-			err = fetch(t.Context(), files, manifestFile{Name: p.name(), Path: file.Path, Length: file.Length, CRC32C: file.CRC32C}, t.TempDir())
+			listed.Name = p.name()
+			err = fetch(t.Context(), files, listed, t.TempDir(), false)
 			if s2 && (err == nil || !strings.Contains(err.Error(), "without compression")) {
 				t.Errorf("a piece that is shorter than its name says: %v", err)
+			}
+			if fsync.Count() != syncs {
+				t.Errorf("%d bytes: %d syncs so far, want %d from the paced downloads", size, fsync.Count(), syncs)
 			}
 		}
 	}

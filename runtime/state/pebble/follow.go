@@ -41,7 +41,7 @@ func (s *Store) Mirror(groups core.KeyGroupRange) (state.Follower, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.groups = groups
+	m.groups, s.preloading = groups, true
 	return m, nil
 }
 
@@ -88,7 +88,7 @@ func (s *Store) Follow(ctx context.Context, files keyed.Files, data []byte, chan
 			if err := s.Room(); err != nil {
 				return err
 			}
-			return fetch(ctx, files, missing[i], s.path)
+			return fetch(ctx, files, missing[i], s.path, true)
 		})
 	}
 	if err == nil {

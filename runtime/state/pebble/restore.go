@@ -30,6 +30,7 @@ type restore struct {
 
 // Restore starts a restore from the checkpoint files in files. See task.StateCheckpoints.
 func (s *Store) Restore(ctx context.Context, files keyed.Files, reuse bool) {
+	s.preloading = false
 	s.restored = &restore{ctx: ctx, files: files, reuse: reuse, earlier: map[string]*Store{}}
 }
 
@@ -87,7 +88,7 @@ func (s *Store) fetch(m *manifest, path string) error {
 	err := os.Mkdir(path, 0o700)
 	if err == nil {
 		err = inParallel(r.ctx, len(m.Files), func(ctx context.Context, i int) error {
-			return fetch(ctx, r.files, m.Files[i], path)
+			return fetch(ctx, r.files, m.Files[i], path, false)
 		})
 	}
 	if errors.Is(err, errDamaged) { // unlike a full disk, a damaged file stays damaged

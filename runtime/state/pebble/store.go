@@ -46,6 +46,7 @@ type Store struct {
 	restored  *restore // nil after Loaded
 
 	hasFollowers bool // see Followed
+	preloading   bool // mirrors fill the store, and its task has not begun
 
 	followed *manifest          // what it holds, between Follow and its restore
 	groups   core.KeyGroupRange // of a mirror

@@ -90,11 +90,18 @@ func (t *table) withWholeKeys(each func(key, value []byte) bool) func(group int,
 }
 
 // logFiles adapts a vfs.FS to hashlog.FS.
-type logFiles struct{ fs vfs.FS }
+type logFiles struct {
+	fs    vfs.FS
+	store *Store
+}
 
 // Create implements hashlog.FS.
 func (f logFiles) Create(name string) (hashlog.File, error) {
-	return f.fs.Create(name, vfs.WriteCategoryUnspecified)
+	file, err := f.fs.Create(name, vfs.WriteCategoryUnspecified)
+	if err != nil || !f.store.preloading {
+		return file, err
+	}
+	return &preloadedSegment{file, f.store, pacedWriter{to: file, sync: file.SyncData}}, nil
 }
 
 // Open implements hashlog.FS.
@@ -104,7 +111,7 @@ func (f logFiles) Open(name string) (hashlog.File, error) { return f.fs.Open(nam
 func (f logFiles) Remove(name string) error { return f.fs.Remove(name) }
 
 func (s *Store) logConfig() hashlog.Config {
-	c := hashlog.Config{Dir: s.path, FS: logFiles{s.disk.cfg.fs}, Segment: s.disk.cfg.segment}
+	c := hashlog.Config{Dir: s.path, FS: logFiles{s.disk.cfg.fs, s}, Segment: s.disk.cfg.segment}
 	if !s.transient {
 		share := s.disk.share()
 		c.Buffer = int(min(max(share/64, 16<<10), 256<<10))
