@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"math"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,12 +55,10 @@ func TestJSONIsShort(t *testing.T) {
 	}
 	ring := &node{Text: strings.Repeat("é", 1<<20), Many: make([]string, 1<<20)}
 	ring.Next = ring
+	row := slices.Repeat([]string{strings.Repeat("x", 1000)}, 1000)
 	wide := make([][]string, 1000)
 	for i := range wide {
-		wide[i] = make([]string, 1000)
-		for k := range wide[i] {
-			wide[i][k] = strings.Repeat("x", 1000)
-		}
+		wide[i] = slices.Clone(row)
 	}
 	for _, v := range []any{ring, &wide, new(int), new(map[[2]int]string), (*int)(nil), 3} {
 		got := JSON(v)

@@ -26,8 +26,10 @@ func eachGoFile(t *testing.T, visit func(path, pkg string)) {
 		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" || d.Name() == "node_modules") {
 			return filepath.SkipDir
 		}
-		if _, err := os.Stat(filepath.Join(path, "go.mod")); err == nil && path != root {
-			return filepath.SkipDir // another module
+		if d.IsDir() && path != root {
+			if _, err := os.Stat(filepath.Join(path, "go.mod")); err == nil {
+				return filepath.SkipDir // another module
+			}
 		}
 		if strings.HasSuffix(path, ".go") {
 			rel, err := filepath.Rel(root, filepath.Dir(path))

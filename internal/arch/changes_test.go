@@ -41,7 +41,11 @@ func TestTwoPackagesDecideHowAJobChanges(t *testing.T) {
 			if slices.Contains(users, pkg) || slices.Contains(users, path.Join(pkg, path.Base(file))) {
 				continue
 			}
-			for _, n := range uses(f, importName(f, module+"/"+d.pkg), strings.Fields(d.names)...) {
+			name := importName(f, module+"/"+d.pkg)
+			if name == "" {
+				continue
+			}
+			for _, n := range uses(f, name, strings.Fields(d.names)...) {
 				t.Errorf("%s: leave that to %s or %s", at(n), changePackage, editPackage)
 			}
 		}

@@ -21,7 +21,10 @@ func goOutput(t *testing.T, args ...string) string {
 }
 
 func TestQuickTestsDoNotCompileGooglesSDK(t *testing.T) {
-	compiled := strings.Fields(goOutput(t, "list", "-deps", "-test", "./..."))
+	// The flag -test is slower: it copies the graph of imports for each package.
+	const withTests = `{{.ImportPath}} {{join .TestImports " "}} {{join .XTestImports " "}}`
+	roots := slices.Compact(slices.Sorted(strings.FieldsSeq(goOutput(t, "list", "-f", withTests, "./..."))))
+	compiled := strings.Fields(goOutput(t, append([]string{"list", "-deps"}, roots...)...))
 	if slices.Contains(compiled, "cloud.google.com/go/storage") {
 		t.Error("go test ./... compiles Google's cloud SDK: import it only under the build tag gcs")
 	}
@@ -42,7 +45,8 @@ func TestGenericTypesOfLibrariesDoNotSpread(t *testing.T) {
 		"{{if and .Module .Module.Main}}{{.Export}}{{end}}", "./api/job")
 	method := regexp.MustCompile(`^(\w+\.\w+/[^\[(]+\(\*\w+)\[`)
 	compilers := map[string][]string{}
-	for line := range strings.Lines(goOutput(t, append([]string{"tool", "nm"}, strings.Fields(archives)...)...)) {
+	symbols := goOutput(t, append([]string{"tool", "nm", "-sort", "none"}, strings.Fields(archives)...)...)
+	for line := range strings.Lines(symbols) {
 		archive, _, _ := strings.Cut(line, ":")
 		_, function, _ := strings.Cut(line, " T ")
 		match := method.FindStringSubmatch(function)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,8 +16,14 @@ import (
 // importGraph has what the packages of this module import under any build tag, as go mod tidy sees them.
 type importGraph struct{ code, tests map[string][]string }
 
+// knownImports is read once for all tests, which must not change it.
+var knownImports *importGraph
+
 func readImports(t *testing.T) importGraph {
 	t.Helper()
+	if knownImports != nil {
+		return *knownImports
+	}
 	all := importGraph{map[string][]string{}, map[string][]string{}}
 	eachGoFile(t, func(path, pkg string) {
 		f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
@@ -31,6 +38,7 @@ func readImports(t *testing.T) importGraph {
 			of[module+"/"+pkg] = append(of[module+"/"+pkg], strings.Trim(imp.Path.Value, `"`))
 		}
 	})
+	knownImports = &all
 	return all
 }
 
@@ -49,8 +57,11 @@ func (all importGraph) closure(roots ...string) []string {
 func modulesOf(packages, required []string) []string {
 	modules := map[string]bool{}
 	for _, pkg := range packages {
-		if m := folderOf(pkg, required); m != "" {
-			modules[m] = true
+		for m := pkg; m != "."; m = path.Dir(m) {
+			if slices.Contains(required, m) {
+				modules[m] = true
+				break
+			}
 		}
 	}
 	return slices.Sorted(maps.Keys(modules))

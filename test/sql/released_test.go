@@ -154,6 +154,7 @@ func TestReleasedUIDs(t *testing.T) {
 	if *addRelease != "" {
 		writeUIDs(t, filepath.Join("testdata", *addRelease, uidsFile), cases)
 	}
+	planned := map[string][]string{} // Most cases are in the file of each release.
 	for _, path := range releasedFiles(t, uidsFile) {
 		lines, compared := slices.Collect(strings.Lines(readFile(t, path))), 0
 		for _, line := range lines {
@@ -164,7 +165,11 @@ func TestReleasedUIDs(t *testing.T) {
 			}
 			compared++
 			t.Run(fields[0], func(t *testing.T) {
-				now := restorableUIDs(t, c.script)
+				now, known := planned[c.script]
+				if !known {
+					now = restorableUIDs(t, c.script)
+					planned[c.script] = now
+				}
 				for _, uid := range fields[2:] {
 					if !slices.Contains(now, uid) {
 						t.Errorf("%s: no operator takes the state of %q; there are %q", path, uid, now)

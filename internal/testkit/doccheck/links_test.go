@@ -46,7 +46,7 @@ func TestManualNeedsNoDesignPage(t *testing.T) {
 // Comments, help texts and error messages refer to pages too.
 func TestPagesNamedInCode(t *testing.T) {
 	eachFile(t, ".go", func(file, text string) {
-		if path.Dir(file) == "internal/testkit/doccheck" {
+		if path.Dir(file) == "internal/testkit/doccheck" || !strings.Contains(text, "docs/") {
 			return
 		}
 		for _, match := range pageReference.FindAllStringSubmatch(text, -1) {
