@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	model "github.com/flink-go/flink-go/internal/testkit/pipelinemodel"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 var deep = flag.Bool("deep", false, "go through more failures and records: a minute")
@@ -48,6 +49,9 @@ func topologies(deep bool) []*model.Topology {
 func TestEveryState(t *testing.T) {
 	for _, top := range topologies(*deep) {
 		t.Run(top.Name, func(t *testing.T) {
+			if !*deep && !prereq.Long() && top.Failures > 1 {
+				top.Failures-- // Each one multiplies the states.
+			}
 			states, way, err := model.Explore(model.New(top, model.Rules{}), 3_000_000)
 			if err != nil {
 				t.Fatalf("%v\n%s", err, strings.Join(way, "\n"))

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/flink-go/flink-go/internal/control/subscription"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/internal/transport/frame"
 	"github.com/flink-go/flink-go/internal/transport/topicwire"
 )
@@ -16,8 +17,8 @@ func TestSubscriberDecidesAsTheModel(t *testing.T) {
 	pair := [][]int{nil, {0}}
 	verdicts := map[subscription.Verdict]int{}
 	for _, top := range []*Topology{
-		{Reads: pair, Records: 2, Failures: 2, Checkpoints: 2},
-		{Reads: [][]int{nil, nil, {0, 1}}, Records: 1, Failures: 2, Checkpoints: 1},
+		{Reads: pair, Records: 2, Failures: 2, Checkpoints: prereq.Size(1, 2)},
+		{Reads: [][]int{nil, nil, {0, 1}}, Records: 1, Failures: prereq.Size(1, 2), Checkpoints: 1},
 		{Reads: pair, Records: 2, Failures: 1, Checkpoints: 1, Restart: true},
 		{Reads: pair, Records: 2, Failures: 1, Checkpoints: 1, Restart: true, Committed: true},
 	} {

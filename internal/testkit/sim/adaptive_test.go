@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/scheduler"
 )
 
@@ -16,7 +17,7 @@ var eager = scheduler.Adaptivity{Enabled: true, Cooldown: 15*time.Millisecond + 
 func TestAdaptiveJobs(t *testing.T) {
 	onOneProcessor(t)
 	var sum Report
-	all := seedRange(60)
+	all := seedRange(4, 60)
 	for _, seed := range all {
 		r := judge(t, seed, *oneSeed != 0, replay(t, seed), func(t *testing.T) *exact {
 			x, rng := newExact(seed, t.TempDir), rand.New(rand.NewPCG(seed, 12))
@@ -46,8 +47,11 @@ func TestAdaptiveJobs(t *testing.T) {
 // Any process crashes at any step of a job that starts with too few slots, without state and from a savepoint.
 func TestCrashAtEveryAdaptiveStep(t *testing.T) {
 	onOneProcessor(t)
-	for _, step := range []Step{Prepare, Pointer, End, HandOver, Deploy} {
-		for _, who := range []string{"JobManager", "TaskManager", "all"} {
+	for i, step := range []Step{Prepare, Pointer, End, HandOver, Deploy} {
+		for j, who := range []string{"JobManager", "TaskManager", "all"} {
+			if !prereq.Long() && j != i%3 { // The processes take turns.
+				continue
+			}
 			t.Run(fmt.Sprintf("%s/%s", step, who), func(t *testing.T) {
 				times, _ := crashes(t, who, step, 3, func(*testing.T) *exact {
 					x := newScenario(exactPhase{parallelism: 4, ending: "stop", after: 150 * time.Millisecond},

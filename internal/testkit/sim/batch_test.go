@@ -19,7 +19,7 @@ import (
 // TaskManagers, leaders, messages and connections are lost too. The committed output must equal the model.
 func TestBatchShapes(t *testing.T) {
 	onOneProcessor(t)
-	all, killed, failovers := seedRange(40), 0, 0
+	all, killed, failovers := seedRange(8, 40), 0, 0
 	for _, seed := range all {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			simtest.Run(t, seed, func(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/internal/testkit/simtest"
 )
 
@@ -15,11 +14,7 @@ import (
 // each state of a key once (docs/design/failure-model.md).
 func TestExactlyOnce(t *testing.T) {
 	onOneProcessor(t)
-	n := 300
-	if !prereq.Long() {
-		n /= 2
-	}
-	all := seedRange(n)
+	all := seedRange(12, 300)
 	begin := time.Now()
 	var sum Report
 	for _, seed := range all {

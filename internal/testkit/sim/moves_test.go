@@ -204,7 +204,7 @@ func TestRefillsAndRollouts(t *testing.T) {
 	prereq.LargeForRace(t)
 	onOneProcessor(t)
 	var counts moveCounts
-	all, steps := seedRange(150), 0
+	all, steps := seedRange(30, 150), 0
 	for _, seed := range all {
 		steps += movesSeed(t, seed, &counts).Steps
 	}

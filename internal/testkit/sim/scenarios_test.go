@@ -40,10 +40,7 @@ func newScenario(jobs ...exactPhase) *exact {
 // while the job was restored.
 func crashes(t *testing.T, who string, at Step, stride int, scenario func(t *testing.T) *exact) (times, overlapped int) {
 	t.Helper()
-	if !prereq.Long() {
-		stride = 5
-	}
-	for n := 1; !t.Failed(); n += stride {
+	for n := 1; !t.Failed(); n = nextCrash(n, stride) {
 		crash := Crash{who, at, n}
 		r := judge(t, 1, false, fmt.Sprintf("%s crashes, %q for the %dth time", who, at, n), func(t *testing.T) *exact {
 			x := scenario(t)
@@ -59,6 +56,12 @@ func crashes(t *testing.T, who string, at Step, stride int, scenario func(t *tes
 		times = n
 	}
 	return times, overlapped
+}
+
+// nextCrash returns the time after the nth at which a process crashes. The short form takes growing strides, so that
+// a few runs reach the end of a job. Its times are among every fifth, which the long form adds to those of its stride.
+func nextCrash(n, stride int) int {
+	return prereq.Size(3*n+3, n+min(stride-(n-1)%stride, 5-(n-1)%5))
 }
 
 func onOneProcessor(t *testing.T) {

@@ -25,7 +25,7 @@ import (
 func TestShapes(t *testing.T) {
 	prereq.LargeForRace(t)
 	onOneProcessor(t)
-	all, done := seedRange(20), map[string]int{}
+	all, done := seedRange(2, 20), map[string]int{}
 	for _, seed := range all {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runShape(t, seed, done) })
 	}

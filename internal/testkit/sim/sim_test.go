@@ -24,7 +24,7 @@ var (
 // TestSeeds runs clusters in which messages are lost, repeated and reordered, tasks fail and TaskManagers are killed.
 // Every job must finish, and afterwards the views of all components agree.
 func TestSeeds(t *testing.T) {
-	all := seedRange(300)
+	all := seedRange(20, 300)
 	var sum Report
 	for _, seed := range all {
 		r := runSeed(t, seed, DefaultPlan())
@@ -41,20 +41,12 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%d seeds, %d steps, %d messages lost, %d repeated, %d TaskManagers killed, %d JobManagers replaced, %s simulated", len(all), sum.Steps, sum.Lost, sum.Repeated, sum.Killed, sum.Failovers, sum.Simulated)
 }
 
-// seedRange returns the seeds that the flags ask for; n is their default number.
-func seedRange(n int) []uint64 {
-	if !prereq.Long() {
-		n /= 5
-	}
-	return fullSeedRange(n)
-}
-
-// fullSeedRange is seedRange without a short form.
-func fullSeedRange(n int) []uint64 {
+// seedRange returns the seeds that the flags ask for. sample and long are their default numbers, as in prereq.Size.
+func seedRange(sample, long int) []uint64 {
 	if *oneSeed != 0 {
 		return []uint64{*oneSeed}
 	}
-	all := make([]uint64, cmp.Or(*seeds, n))
+	all := make([]uint64, cmp.Or(*seeds, prereq.Size(sample, long)))
 	for i := range all {
 		all[i] = *firstOne + uint64(i)
 	}
@@ -83,7 +75,7 @@ func runSeed(t *testing.T, seed uint64, plan Plan) (r Report) {
 // More of everything: several jobs that compete for slots while a tenth of all messages meet a fault.
 func TestHarshSeeds(t *testing.T) {
 	plan := Plan{TaskManagers: 3, Slots: 2, Jobs: 3, Lose: 60, Repeat: 40, Kill: 3, TaskFailures: 6}
-	for _, seed := range seedRange(60) {
+	for _, seed := range seedRange(12, 60) {
 		runSeed(t, seed, plan)
 	}
 }
@@ -92,7 +84,7 @@ func TestHarshSeeds(t *testing.T) {
 // repeated: no task is restarted.
 func TestTakeOverRestartsNothing(t *testing.T) {
 	plan := Plan{TaskManagers: 3, Slots: 2, Jobs: 1, Repeat: 15, Failover: 300, Steady: true}
-	all, failovers := fullSeedRange(100), 0 // the first 20 have no change of leader
+	all, failovers := seedRange(100, 100), 0 // the first 20 have no change of leader
 	for _, seed := range all {
 		failovers += runSeed(t, seed, plan).Failovers
 	}
@@ -110,7 +102,7 @@ func TestManyJobsTakeTurns(t *testing.T) {
 // A TaskManager that is asked to stop, as by SIGTERM, is gone within drainLimit, and its tasks move.
 func TestTaskManagersDrainInTime(t *testing.T) {
 	drained := 0
-	for _, seed := range seedRange(30) {
+	for _, seed := range seedRange(6, 30) {
 		drained += runSeed(t, seed, Plan{TaskManagers: 3, Slots: 2, Jobs: 1, Lose: 15, Kill: 20, Drain: true}).Killed
 	}
 	if drained == 0 {
@@ -129,7 +121,7 @@ func TestSeedsRepeat(t *testing.T) {
 		func(seed uint64) Report { return exactSeed(t, seed) },
 		func(seed uint64) Report { return movesSeed(t, seed, new(moveCounts)) },
 	}
-	for _, seed := range seedRange(40) {
+	for _, seed := range seedRange(8, 40) {
 		for i, run := range runs {
 			if first, second := run(seed), run(seed); first != second {
 				t.Errorf("seed %d of simulation %d: %+v, then %+v", seed, i, first, second)

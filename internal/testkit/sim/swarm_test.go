@@ -35,7 +35,7 @@ func TestSwarmOfSnapshots(t *testing.T) {
 
 // TestSwarmOfRestarts varies the regions of the jobs of TestSeeds, and how and how often they restart.
 func TestSwarmOfRestarts(t *testing.T) {
-	for _, seed := range seedRange(300) {
+	for _, seed := range seedRange(15, 300) {
 		plan, dice := DefaultPlan(), rand.New(rand.NewPCG(seed, 1000))
 		plan.TaskFailures, plan.EarlyFailures, plan.Kill = dice.IntN(16), dice.IntN(2) == 0, dice.IntN(20)
 		plan.MoreRegions = dice.IntN(5)
@@ -54,7 +54,7 @@ func runSwarm(t *testing.T, always, sometimes []variation) {
 	t.Helper()
 	prereq.LargeForRace(t)
 	onOneProcessor(t)
-	for _, seed := range seedRange(100) {
+	for _, seed := range seedRange(4, 100) {
 		judge(t, seed, *oneSeed != 0, replay(t, seed), func(t *testing.T) *exact {
 			x := newExact(seed, t.TempDir)
 			x.plan.VerifyOften = true

@@ -226,7 +226,7 @@ func TestUpgrades(t *testing.T) {
 	prereq.LargeForRace(t)
 	onOneProcessor(t)
 	var counts upgradeCounts
-	all := seedRange(100)
+	all := seedRange(6, 100)
 	for _, seed := range all {
 		judge(t, seed, *oneSeed != 0, replay(t, seed), func(t *testing.T) *exact {
 			x, rng := newExact(seed, t.TempDir), rand.New(rand.NewPCG(seed, 11))
