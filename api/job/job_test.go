@@ -331,6 +331,7 @@ func TestPlan(t *testing.T) {
 }
 
 func TestSubmitWithoutCluster(t *testing.T) {
+	t.Parallel()
 	cmd := program(t, "count", "FLINKGO_ROLE=submit", "FLINKGO_REST=http://127.0.0.1:1")
 	said, err := cmd.CombinedOutput()
 	if ended, ok := errors.AsType[*exec.ExitError](err); !ok || ended.ExitCode() != job.ExitFailure || !strings.Contains(string(said), "nothing listens at 127.0.0.1:1") {
@@ -357,6 +358,7 @@ func TestSubmitSendsHeaders(t *testing.T) {
 
 // A submitted program is one job.
 func TestExecuteTwice(t *testing.T) {
+	t.Parallel()
 	cmd := program(t, "twice", "FLINKGO_ROLE=submit", "FLINKGO_REST=http://127.0.0.1:1")
 	said, err := cmd.CombinedOutput()
 	if err == nil || !strings.Contains(string(said), "calls Execute a second time") {

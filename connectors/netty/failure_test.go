@@ -120,10 +120,12 @@ func breaker(times int32, every time.Duration) func(uint64) uint64 {
 
 // Publisher and subscriber fail repeatedly. The subscriber must still commit the publisher's committed records.
 func TestFailuresOfBothSides(t *testing.T) {
+	t.Parallel()
 	const records, rate = 30_000, 10_000
 	for _, delivery := range []netty.Delivery{netty.AtLeastOnce, netty.ExactlyOnceCommitted, netty.ExactlyOnce} {
 		for _, p := range [][2]int{{1, 1}, {2, 3}} {
 			t.Run(fmt.Sprint(delivery, p), func(t *testing.T) {
+				t.Parallel()
 				register := netty.Register(netty.MemoryRegisterServerHandler())
 				var w, published world
 				var attempt atomic.Uint64
@@ -161,6 +163,7 @@ func TestFailuresOfBothSides(t *testing.T) {
 
 // A failure of the first job in a chain rolls back the second, and through it the third, which reads both.
 func TestFailuresInAChain(t *testing.T) {
+	t.Parallel()
 	const records, rate = 20_000, 5_000
 	register := netty.Register(netty.MemoryRegisterServerHandler())
 	var first, second, third world

@@ -3,6 +3,7 @@ package netty_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +21,10 @@ import (
 )
 
 // TestMain checks that finished and canceled sinks and sources leak no goroutines.
-func TestMain(m *testing.M) { goleak.VerifyTestMain(leaktest.Patient(m)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // The parallel tests mostly wait.
+	goleak.VerifyTestMain(leaktest.Patient(m))
+}
 
 func started(t *testing.T, h netty.RegisterServerHandler) netty.RegisterServerHandler {
 	t.Helper()

@@ -250,6 +250,7 @@ func TestALateFirstSubscriberGivesAWarning(t *testing.T) {
 
 // A failed spill is retried periodically. Meanwhile the publisher waits or drops the subscriber, and can still close.
 func TestFailedSpillIsRetried(t *testing.T) {
+	t.Parallel()
 	for _, how := range []Slow{Spill, Drop} {
 		t.Run(string(how), func(t *testing.T) {
 			var log bytes.Buffer
@@ -833,6 +834,7 @@ func TestNamesOfSubscribers(t *testing.T) {
 
 // Clients that speak another protocol receive nothing and do not affect the server.
 func TestForeignConnections(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, nil)
 	for _, said := range []string{"GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01", string(frame.AppendPreface(nil, []byte("data"))), strings.Repeat("x", 100)} {
 		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", r.cfg.listener.Addr().String())

@@ -36,7 +36,7 @@ import (
 )
 
 var (
-	seeds = flag.Int("seeds", 0, "simulations of pipelines; 0: 20, or 200 in the release size")
+	seeds = flag.Int("seeds", 0, "simulations of pipelines; 0: 6, or 200 in the release size")
 	first = flag.Uint64("first", 1, "the first seed")
 	loud  = flag.Bool("loud", false, "say what happens")
 )
@@ -50,7 +50,7 @@ var (
 //	go test ./connectors/netty -run SimulatedPipelines -first SEED -seeds 1 -loud
 func TestSimulatedPipelines(t *testing.T) {
 	var failed []uint64
-	n := prereq.Size(20, 200)
+	n := prereq.Size(6, 200)
 	for i := range cmp.Or(*seeds, n) {
 		seed := *first + uint64(i)
 		if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
@@ -258,7 +258,7 @@ func TestSimulatedPipeline_SubscriberSkipsStatelessRestart(t *testing.T) {
 
 // Two jobs subscribe under one name at the same time. One reads everything, and the other is refused.
 func TestSimulatedPipeline_TwoJobsOfOneName(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range prereq.Size[uint64](6, 30) {
 		simtest.Run(t, seed, func(t *testing.T) {
 			w := newSimWorld(t, seed)
 			w.name = "reader"

@@ -76,6 +76,7 @@ func deafen(t *testing.T, nc net.Conn) {
 
 // A producer without credits sends nothing, so the idle connection stands for backpressure too.
 func TestBrokenLinkIsNoticed(t *testing.T) {
+	t.Parallel()
 	for _, state := range []string{"idle", "sending"} {
 		t.Run(state, func(t *testing.T) {
 			t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -24,7 +25,10 @@ import (
 	"github.com/flink-go/flink-go/test/chaos/machine"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(leaktest.Patient(m)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // The parallel tests mostly wait.
+	goleak.VerifyTestMain(leaktest.Patient(m))
+}
 
 // patience is how long something may take that takes a moment on an idle machine.
 const patience = 2 * time.Minute

@@ -168,6 +168,7 @@ func TestStreamtestReplacesInputsAndViews(t *testing.T) {
 
 // The server hangs up on the first connection, is silent on the second, and refuses the fourth.
 func TestFeedSubscribesAgainAndReportsItsGaps(t *testing.T) {
+	t.Parallel()
 	var connections atomic.Int64
 	var got transcript
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

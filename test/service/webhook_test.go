@@ -71,6 +71,7 @@ func (r *receiver) post(orders *stream.Stream[order]) *stream.StreamSink {
 }
 
 func TestWebhookKeepsOrderAndKeysThroughOutagesAndRescales(t *testing.T) {
+	t.Parallel()
 	for _, backend := range []stream.StateBackend{stream.HashMap, stream.Pebble} {
 		var budget atomic.Int64
 		r := receive(t, func(order, http.Header) int {
@@ -125,6 +126,7 @@ func TestWebhookPostsNothingThatIsRolledBack(t *testing.T) {
 
 // The price of each order is the status of its first answer.
 func TestWebhookTreatsEachStatusByItsKind(t *testing.T) {
+	t.Parallel()
 	run := func(policy func(*stream.StreamSink), statuses ...int) (*receiver, error) {
 		first := map[order]time.Time{}
 		r := receive(t, func(o order, h http.Header) int {
@@ -163,6 +165,7 @@ func TestWebhookTreatsEachStatusByItsKind(t *testing.T) {
 }
 
 func TestWrongEndpointLosesNoRecordDespiteSkip(t *testing.T) {
+	t.Parallel()
 	for status, want := range map[int]string{404: "check the address", 405: "check the address", 400: "in a row"} {
 		dir := t.TempDir()
 		run := func(r *receiver) *guest {

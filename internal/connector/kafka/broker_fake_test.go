@@ -3,6 +3,7 @@
 package kafka
 
 import (
+	"flag"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -10,7 +11,10 @@ import (
 	"github.com/flink-go/flink-go/internal/testkit/leaktest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(leaktest.Patient(m)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // The parallel tests mostly wait.
+	goleak.VerifyTestMain(leaktest.Patient(m))
+}
 
 // newBroker returns an in-process cluster. With the build tag e2e, the same tests run on a real broker.
 func newBroker(t *testing.T) *broker {

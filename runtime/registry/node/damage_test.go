@@ -18,10 +18,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
-var flips = flag.Int("flips", 50, "number of random bit flips per file of a registry")
+var flips = flag.Int("flips", prereq.Size(10, 50), "number of random bit flips per file of a registry")
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -195,7 +196,7 @@ func TestOutdatedLogPage(t *testing.T) {
 func TestIntactLogsOpen(t *testing.T) {
 	path, random := filepath.Join(t.TempDir(), "log.db"), rand.New(rand.NewPCG(1, 3))
 	first, next := uint64(1), uint64(1)
-	for range *flips {
+	for range max(*flips, 50) {
 		s, err := openStore(path, true)
 		check(t, err)
 		switch cut := first + random.Uint64N(next-first+1); random.IntN(6) {

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -21,7 +22,10 @@ import (
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(leaktest.Patient(m)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // The parallel tests mostly wait.
+	goleak.VerifyTestMain(leaktest.Patient(m))
+}
 
 // patience is the timeout for expected events. It is generous, because these waits do not test speed.
 const patience = 5 * time.Minute

@@ -39,7 +39,7 @@ func TestPowerCutsLoseNoStoredEntry(t *testing.T) {
 	check(t, err)
 	log, torn, tailPath := []*raft.Log{{Index: 1}}, 0, s.file.tailPath()
 	check(t, s.StoreLogs(log))
-	for term := range uint64(4 * *flips) {
+	for term := range uint64(max(4**flips, 200)) { // Few writes are torn.
 		var batch []*raft.Log
 		for i := range 1 + random.Uint64N(3) {
 			data := bytes.Repeat([]byte{byte(term)}, random.IntN(1<<random.IntN(18)))

@@ -50,6 +50,7 @@ func TestMembersNeedCertificates(t *testing.T) {
 
 // A peer that stays silent or never completes the handshake only occupies a handshake slot for a few seconds.
 func TestStalledHandshakesTimeOut(t *testing.T) {
+	t.Parallel()
 	ours := certstest.New(t)
 	g := newGroup(t, 3, func(c *Config) {
 		c.TLS = ours.Store(t, certs.Identity{Role: certs.JobManager, ID: c.ID}).Mutual(certs.Is(certs.JobManager))
