@@ -14,6 +14,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream/state"
 	"github.com/flink-go/flink-go/api/stream/streamtest"
 	"github.com/flink-go/flink-go/api/stream/window"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 type reading struct {
@@ -149,7 +150,7 @@ func TestBothModesGiveTheSameResult(t *testing.T) {
 		"no key after": func(a, _ keyedReadings) lines { return show(stream.First(stream.Distinct(a), 4)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(6) {
+			for seed := range prereq.Size[uint64](2, 6) {
 				feeds := twoFeeds(seed, 120)
 				run := func(mode stream.RuntimeMode, restore bool) []string {
 					return slices.Sorted(slices.Values(runFeeds(t, mode, feeds, restore, func(a, b readings) lines {

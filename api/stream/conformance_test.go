@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream/state"
 	"github.com/flink-go/flink-go/api/stream/streamtest"
 	"github.com/flink-go/flink-go/api/stream/window"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 // receipt is the record of the conformance tests.
@@ -43,7 +44,7 @@ func ms(n int64) time.Time { return time.UnixMilli(n) }
 
 // sell sends receipts to a source with watermarks in between; a second and third source get the same in another order.
 func sell(h *streamtest.Harness, uids ...string) {
-	all := receipts(120)
+	all := receipts(prereq.Size(30, 120)) // The 29th is the first that is late.
 	for from := 0; from < len(all); from += 15 {
 		for i, uid := range uids {
 			for j := range 15 {

@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/connectors/file"
 	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/connector/shared/connectortest"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 // byTens writes a millisecond as one byte, to the partition of its ten.
@@ -98,7 +99,7 @@ func (j *tensJob) wantMarked(n int, when string) {
 
 func TestSuccessFilesFollowTheWatermarkAcrossCrashes(t *testing.T) {
 	const rows, lag = 50, 7
-	for seed := range uint64(10) {
+	for seed := range prereq.Size[uint64](3, 10) {
 		synctest.Test(t, func(t *testing.T) {
 			random, j := rand.New(rand.NewPCG(seed, 0)), newTensJob(t, tenOf)
 			j.open(connectortest.Place{}, nil)

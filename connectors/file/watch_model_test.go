@@ -197,7 +197,7 @@ func (m *watchModel) warned(messages ...string) bool {
 }
 
 func TestWatchedFilesAreReadOnceOrWarnedOf(t *testing.T) {
-	for seed := range prereq.Size[uint64](60, 3000) {
+	for seed := range prereq.Size[uint64](16, 3000) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			m := &watchModel{

@@ -9,6 +9,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/api/stream/streamtest"
 	"github.com/flink-go/flink-go/examples/internal/result"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 // The right results of the first 100,000 events.
@@ -33,6 +34,9 @@ func TestQueriesGiveTheRightResult(t *testing.T) {
 	for name, program := range queries {
 		for _, p := range []int{1, 2, 4, 7} {
 			for _, chained := range []bool{true, false} {
+				if !prereq.Long() && (p != 7 || !chained) { // The test in a cluster has more ways.
+					continue
+				}
 				t.Run(fmt.Sprintf("%s/p=%d/chained=%t", name, p, chained), func(t *testing.T) {
 					res, err := streamtest.Run(t.Context(), func(env *stream.Env) {
 						env.Parallelism(p)
@@ -71,6 +75,9 @@ func TestQueriesGiveTheRightResultInACluster(t *testing.T) {
 	for name, program := range queries {
 		for _, backend := range []stream.StateBackend{stream.HashMap, stream.Pebble} {
 			for _, chained := range []bool{true, false} {
+				if !prereq.Long() && chained != (backend == stream.Pebble) {
+					continue
+				}
 				t.Run(fmt.Sprintf("%s/%s/chained=%t", name, backend, chained), func(t *testing.T) {
 					res, err := job.Execute(t.Context(), name, func(env *stream.Env) {
 						env.Parallelism(4).StateBackend(backend)

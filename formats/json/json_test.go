@@ -201,7 +201,7 @@ func TestResultsAreThoseOfEncodingJSON(t *testing.T) {
 		inputs = append(inputs, s, "["+s+"]", `{"a":`+s+`}`, `{"unknown":`+s+`}`, `{"a":`+s+`,"a":null}`, "{"+s+":1}")
 	}
 	r := rand.New(rand.NewPCG(1, 2))
-	documents := prereq.Size(200, 1000)
+	documents := prereq.Size(50, 1000)
 	for range documents {
 		inputs = append(inputs, randomJSON(r, 1+r.IntN(3)))
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/flink-go/flink-go/internal/format/jsonstruct"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 const usualClick = `{"ts":1,"user":"u","other":2,"millis":2.5,"tags":["a","b"]}`
@@ -49,7 +50,7 @@ func TestVectorsAndThePortablePathGiveTheResultsOfEncodingJSON(t *testing.T) {
 		room := pages[end-len(text)-r.IntN(100):]
 		return room[:copy(room, text)]
 	}
-	for round := 0; round < 300 && !t.Failed(); round++ {
+	for round := 0; round < prereq.Size(60, 300) && !t.Failed(); round++ {
 		jsonstruct.Supported = supported && round%4 > 0
 		encoder = NewEncoder()
 		var d Decoder

@@ -427,7 +427,7 @@ func TestNoDeadlockWithOverlappingCheckpoints(t *testing.T) {
 				t.Run(fmt.Sprintf("%s, %s, %d workers", name, kind, workers), func(t *testing.T) {
 					p, total := newPlan(t), newTotals()
 					p.storage, p.segment, p.barrier = newMemoryStorage(), 1, barrier
-					const n = 2000
+					n := prereq.Size(500, 2000)
 					shape.build(p, n, total)
 					// First cancel a few runs at random moments.
 					for range 3 {

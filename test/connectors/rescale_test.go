@@ -20,6 +20,7 @@ import (
 	"github.com/flink-go/flink-go/connectors/postgres"
 	"github.com/flink-go/flink-go/formats"
 	"github.com/flink-go/flink-go/formats/json"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 // slowly holds some records up, so that others wait in checkpoints. No result depends on how long.
@@ -154,6 +155,9 @@ func (a *auditor) open(ctx *stream.RuntimeContext) (stream.Writer[uint64], error
 func TestRescalesKeepEachKeyInOrder(t *testing.T) {
 	const runs, perRun = 4, 16 * 10
 	for seed := range uint64(16) {
+		if !prereq.Long() && (seed < 2 || seed > 9) { // The rest has each step, and both kinds of checkpoint.
+			continue
+		}
 		random := rand.New(rand.NewPCG(seed, 1))
 		steps := []int{random.IntN(2), int(seed) % len(orderly), random.IntN(len(orderly))}
 		unaligned := seed < 9

@@ -13,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(leaktest.Patient(m)) }
 
-var seeds = flag.Uint64("seeds", prereq.Size[uint64](6, 30), "number of random programs")
+var seeds = flag.Uint64("seeds", prereq.Size[uint64](3, 30), "number of random programs")
 
 var setups = []setup{
 	{parallelism: 1, backend: "hashmap"},

@@ -21,14 +21,17 @@ func TestJoinsIntoAKeyedTable(t *testing.T) {
 			continue
 		}
 		right := inputs[(i+1)%len(inputs)]
-		for _, on := range []string{"l.k = r.k", "l.v = r.k", "l.k = r.k AND l.v <= r.v"} {
-			for _, form := range []string{
+		for j, on := range []string{"l.k = r.k", "l.v = r.k", "l.k = r.k AND l.v <= r.v"} {
+			for k, form := range []string{
 				"SELECT l.k, l.v, r.v FROM %s l JOIN %s r ON %s",
 				"SELECT l.k, l.v, r.v FROM %s l LEFT JOIN %s r ON %s",
 				"SELECT l.k, l.v, r.v FROM %[2]s r RIGHT JOIN %[1]s l ON %[3]s",
 				"SELECT l.k, l.v, 0 FROM %s l WHERE EXISTS (SELECT 1 FROM %s r WHERE %s)",
 				"SELECT l.k, l.v, 0 FROM %s l WHERE NOT EXISTS (SELECT 1 FROM %s r WHERE %s)",
 			} {
+				if leftOutOfQuick(j+k, 3) { // Each form keeps one of the conditions.
+					continue
+				}
 				table, query := fmt.Sprint("t", len(queries)), fmt.Sprintf(form, left, right, on)
 				script += fmt.Sprintf("CREATE TABLE %s WITH ('topic' = '%[1]s') LIKE keyed;\n", table)
 				queries, inserts = append(queries, query), append(inserts, "INSERT INTO "+table+" (k, a, b) "+query)

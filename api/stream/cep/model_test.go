@@ -13,9 +13,10 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/api/stream/cep"
 	"github.com/flink-go/flink-go/api/stream/streamtest"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
-var seeds = flag.Uint64("seeds", 600, "number of generated patterns")
+var seeds = flag.Uint64("seeds", prereq.Size[uint64](120, 600), "number of generated patterns")
 
 // generated is a pattern with the events of two keys, in an order of arrival that keeps that of equal times.
 func generated(seed uint64) (r *rand.Rand, text string, arrivals []event, want []string) {

@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/graph/codec"
 	"github.com/flink-go/flink-go/graph/keyed"
 	"github.com/flink-go/flink-go/graph/keyed/keyedtest"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 // subtask is an operator's keyed state with keys of type int, as a context sees it.
@@ -436,7 +437,8 @@ func TestExpiredStateIsReleasedAfterALoopThatPanicked(t *testing.T) {
 
 // TestExpiredStateLeavesTheDisk is the same for what is in no memory.
 func TestExpiredStateLeavesTheDisk(t *testing.T) {
-	ttl := state.TTL(time.Second)
+	alive := prereq.Size(300, 1000)
+	ttl := state.TTL(time.Duration(alive) * time.Millisecond)
 	value, table := state.NewValue[int]("value", ttl), state.NewMap[int, int]("map", ttl)
 	disk := keyedtest.Limited(&keyedtest.Memory{}, 1)
 	ctx := newSubtaskOn(t, disk, value, table)
@@ -447,20 +449,20 @@ func TestExpiredStateLeavesTheDisk(t *testing.T) {
 		return n
 	}
 	most := 0
-	for i := range 4000 { // a new key a millisecond: 1000 are alive
+	for i := range 4 * alive { // a new key a millisecond
 		ctx.now = int64(i)
 		ctx.key(i)
 		value.Set(ctx, i)
 		table.Put(ctx, i, i)
-		if i%500 == 0 {
+		if i%(alive/2) == 0 {
 			most = max(most, entries())
 		}
 	}
-	if most < 2000 || most > 5000 {
-		t.Errorf("%d entries at a time, of which 2000 are not expired", most)
+	if most < 2*alive || most > 5*alive {
+		t.Errorf("%d entries at a time, of which %d are not expired", most, 2*alive)
 	}
 	ctx.now += 5000
-	for range 2000 { // one key only
+	for range 2 * alive { // one key only
 		ctx.key(-1)
 		value.Set(ctx, 1)
 		table.Put(ctx, 1, 1)

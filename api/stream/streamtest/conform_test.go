@@ -52,16 +52,11 @@ func (l *loner) Record(_ *int, ts int64) {
 	l.Out.Record(&l.n, ts)
 }
 
-func numberCount() int {
-	if !prereq.Long() {
-		return 500
-	}
-	return 2000
-}
+func numberCount() int { return prereq.Size(100, 2000) }
 
 func numbers(h *streamtest.OperatorHarness[int, int]) {
 	for from := 1; from < numberCount(); from += 500 {
-		for i := range 500 {
+		for i := range min(500, numberCount()) {
 			h.Send(from + i)
 		}
 		h.Watermark(time.UnixMilli(int64(from)))

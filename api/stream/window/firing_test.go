@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/engine/overtake"
 	"github.com/flink-go/flink-go/internal/sys/memory"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 var writeFixture = flag.Bool("write-firing-fixture", false, "write testdata/firing.json")
@@ -84,7 +85,7 @@ func (a *attempt) tick(t *testing.T, want map[windowOfKey]int64) {
 // Each attempt takes a checkpoint a few results into a firing and is killed. The next has another parallelism, and may
 // have another backend or too little memory to merge slices. Every window of every key is emitted once.
 func TestCheckpointsInTheMiddleOfAFiring(t *testing.T) {
-	for seed := range uint64(18) {
+	for seed := range prereq.Size[uint64](3, 18) {
 		size, slide := []int64{20, 30, 60}[seed%3], []int64{20, 10, 5}[seed%3]
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 7))

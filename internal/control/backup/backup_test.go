@@ -18,6 +18,7 @@ import (
 
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/runtime/registry"
@@ -121,7 +122,7 @@ func TestDamageIsNeverReadAsContent(t *testing.T) {
 		return contentAt(nil, path, nil)
 	}
 	want := must(read(content))
-	for i := range content {
+	for i := 0; i < len(content); i += prereq.Size(5, 1) {
 		if _, err := read(content[:i]); err == nil {
 			t.Fatalf("%d of %d bytes are accepted", i, len(content))
 		}

@@ -183,7 +183,7 @@ func (w *world) injectFault() {
 func TestGraphsShowWholeTransactionsUnderFaults(t *testing.T) {
 	for seed := range 2000 {
 		// In those two, a table takes checkpoints of its own between the epochs of a slow input.
-		if seed >= prereq.Size(12, 2000) && seed != 170 && seed != 374 {
+		if seed >= prereq.Size(3, 2000) && seed != 170 && seed != 374 {
 			continue
 		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -212,7 +212,7 @@ func (w *world) checkpoints() (all []int64) {
 }
 
 func TestIdleGraphsTakeNoCheckpointsAndWakeUp(t *testing.T) {
-	for seed := range prereq.Size(6, 500) {
+	for seed := range prereq.Size(2, 500) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			b := newBank(t, seed)
 			b.paused = true

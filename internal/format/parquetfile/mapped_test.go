@@ -11,6 +11,7 @@ import (
 	"github.com/parquet-go/parquet-go/encoding"
 
 	"github.com/flink-go/flink-go/internal/sys/memory"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 type countedFile struct {
@@ -42,6 +43,9 @@ func TestHugePagesStayOffTheHeap(t *testing.T) {
 			}
 			if e != &parquet.Plain && e != &parquet.RLEDictionary && codec != &parquet.Snappy {
 				continue // Values are decoded after they are decompressed, so one codec is enough.
+			}
+			if !prereq.Long() && e == &parquet.RLEDictionary && codec != &parquet.Snappy {
+				continue
 			}
 			out, values := new(bytes.Buffer), make([]parquet.Value, len(order))
 			schema := parquet.NewSchema("row", parquet.Group{"v": parquet.Encoded(parquet.Leaf(parquet.ByteArrayType), e)})

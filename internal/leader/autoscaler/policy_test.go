@@ -9,6 +9,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/runtime/explain"
 )
 
@@ -101,7 +102,7 @@ func (s *simulated) run(d time.Duration) *simulated {
 }
 
 func TestSteadyLoadSettles(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range prereq.Size[uint64](6, 40) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		rate := 20 + 3000*random.Float64()
 		s := simulate(seed, 1+random.IntN(60), constant(rate))

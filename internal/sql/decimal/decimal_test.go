@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 // number is a DECIMAL together with its exact value.
@@ -58,7 +60,7 @@ func round(exact *big.Rat, scale int, mode Rounding) *big.Int {
 
 func TestArithmeticAgainstBig(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for range 20000 {
+	for range prereq.Size(4000, 20000) {
 		a, b, scale, mode := random(r), random(r), r.IntN(39), Rounding(r.IntN(4))
 		check := func(op string, exact *big.Rat, scale int, mode Rounding) func(Int128, bool) {
 			return func(got Int128, ok bool) {

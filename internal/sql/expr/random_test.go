@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/display"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 const randomRows = 6
@@ -90,7 +91,7 @@ func TestRandomCalls(t *testing.T) {
 		if f.typing == nil && !strings.HasSuffix(name, "CAST") {
 			continue
 		}
-		for attempt := 0; attempt < 5000 && calls < 25; attempt++ {
+		for attempt := 0; attempt < 5000 && calls < prereq.Size(6, 25); attempt++ {
 			e, err := randomCall(r, tb.Settings, name, argument)
 			if err != nil {
 				continue

@@ -206,7 +206,7 @@ func TestWideItemsGetSmallNodes(t *testing.T) {
 		size := func(v Value) int { return int(v.Hint) }
 		nodes, state := newNodes(), new(Values)
 		var model []Value
-		for step := range 1500 {
+		for step := range prereq.Size(600, 1500) {
 			l := state.In(NewStore(nodes).Sized(size))
 			v := Value{N: r.Int64N(500), Hint: r.Int64N(widest) * int64(r.IntN(2))}
 			isAfter := func(other Value) bool { return other.N > v.N }

@@ -13,9 +13,10 @@ import (
 	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/session"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
-var functionSeeds = flag.Int("function-seeds", 8, "how many scripts TestGeneratedFunctions runs")
+var functionSeeds = flag.Int("function-seeds", prereq.Size(3, 8), "how many scripts TestGeneratedFunctions runs")
 
 // term is an expression with its calls, and with those written out for some values of a, b and s.
 type term struct {

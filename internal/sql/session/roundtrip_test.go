@@ -11,6 +11,7 @@ import (
 
 	"github.com/flink-go/flink-go/internal/sql/results"
 	"github.com/flink-go/flink-go/internal/sql/session"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 // exactRows returns the sorted rows of a script as JSON, which tells NULL from any text.
@@ -114,7 +115,7 @@ func (g typeGenerator) nested(depth int) generatedType {
 	}[g.IntN(3)]
 }
 
-var roundTrips = flag.Int("round-trips", 45, "how many generated tables are written and read back")
+var roundTrips = flag.Int("round-trips", prereq.Size(12, 45), "how many generated tables are written and read back")
 
 // The oracle is the same rows without a file.
 func TestOwnOutputIsReadBackAsItWasWritten(t *testing.T) {

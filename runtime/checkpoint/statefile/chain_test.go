@@ -194,7 +194,7 @@ func (m *master) subsume(by *taken) {
 // Every checkpoint that completes has the state at its barrier, whatever has happened to the others.
 func TestIncrementalCheckpointsMatchAModel(t *testing.T) {
 	deepest := 0
-	for seed := range uint64(prereq.Size(8, 300)) {
+	for seed := range uint64(prereq.Size(3, 300)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			deepest = max(deepest, playChain(t, rand.New(rand.NewPCG(seed, 1))))
 		})

@@ -244,7 +244,7 @@ func (m *moving) move() {
 
 // A task restores exactly the last checkpoint, whichever earlier ones were preloaded for it.
 func TestPreloadedStateMatchesAModel(t *testing.T) {
-	for name, seeds := range map[string]int{"heap": prereq.Size(20, 300), "disk": prereq.Size(5, 40)} {
+	for name, seeds := range map[string]int{"heap": prereq.Size(8, 300), "disk": prereq.Size(5, 40)} {
 		spared := 0
 		for seed := range uint64(seeds) {
 			t.Run(fmt.Sprint(name, seed), func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 	"github.com/flink-go/flink-go/internal/sys/memory"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 // worker is a test whose tasks have a budget. It measures the heap, which no estimate of a holder can deceive.
@@ -130,6 +131,9 @@ func TestWideRowsStayWithinTheBudget(t *testing.T) {
 		nested     bool
 	}{{"csv", 1, false}, {"json", 50, false}, {"avro", 1, false}, {"avro", 50, false}, {"parquet", 1, false},
 		{"parquet", 50, false}, {"parquet", 1, true}} {
+		if !prereq.Long() && c.partitions == 1 && c.format != "csv" && !c.nested { // Each format keeps a case.
+			continue
+		}
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			table, value := wideTable(t, c.format, types.String()), func(id int) string {
 				if id < narrow {

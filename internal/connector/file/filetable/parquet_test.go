@@ -23,6 +23,7 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 	"github.com/flink-go/flink-go/internal/testkit/parquettest"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
 type storedRow struct {
@@ -138,7 +139,7 @@ func inBounds(bounds []connect.Bound, row []vector.Value) bool {
 }
 
 func TestParquetScans(t *testing.T) {
-	for seed := range uint64(250) {
+	for seed := range prereq.Size[uint64](40, 250) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		rows, values := storedRows(r, 1+r.IntN(1200))
 		data := parquettest.File(t, r, 20+r.IntN(1000), rows)

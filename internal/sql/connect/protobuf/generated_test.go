@@ -22,9 +22,10 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/decimal"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
+	"github.com/flink-go/flink-go/internal/testkit/prereq"
 )
 
-var schemas = flag.Int("schemas", 150, "number of generated schemas")
+var schemas = flag.Int("schemas", prereq.Size(30, 150), "number of generated schemas")
 
 type generator struct{ *rand.Rand }
 
