@@ -92,7 +92,8 @@ func TestRecordFromTheFutureMakesNoOthersLate(t *testing.T) {
 				at := now - 150 + 120*round // The last record is a little ahead, and still closes its window.
 				must(orders.Send(t.Context(), order{fmt.Sprint("wrong", at), "bob", now + lead}))
 				must(orders.Send(t.Context(), order{fmt.Sprint(at), "ann", at}))
-				wantSpent(t, spent, "ann", at, must(orders.Send(t.Context(), order{fmt.Sprint("next", at), "cy", at + 60})))
+				closed := must(orders.Send(t.Context(), order{fmt.Sprint("next", at), "cy", at + 60}))
+				wantSpent(t, spent, "ann", at, closed)
 				wantError(t, g.stop(), job.ErrStopped)
 				wantText(t, &g.log, "has an event time in the future")
 			}
