@@ -22,6 +22,9 @@ const (
 	longAttempt       = 4 * time.Second // is less than a publisher waits for its first checkpoint
 	diagnosisInterval = time.Second
 	maxIdle           = 32 // connections to a subtask
+	// locationTime is how long the place of a publisher is trusted. A task that the cluster has replaced may still
+	// answer, with rows that no longer change.
+	locationTime = 2 * time.Second
 )
 
 // Diagnose says why the publisher of a topic does not run, or returns "". If the cause lasts, a read stops waiting.
@@ -43,7 +46,7 @@ type Client struct {
 	closed  bool
 }
 
-// table is what a Client knows of a topic until a read fails.
+// table is what a Client knows of a topic until a read fails or the publisher moves.
 type table struct {
 	Publisher
 	topic   string
@@ -52,6 +55,7 @@ type table struct {
 	floor   int64 // the latest checkpoint that was read
 	idle    [][]*conn
 	used    time.Time
+	located time.Time
 	stale   bool
 }
 
@@ -223,7 +227,7 @@ func (c *Client) persist(
 func (c *Client) table(ctx context.Context, topic string) (*table, error) {
 	c.mu.Lock()
 	known := c.tables[topic]
-	usable := known != nil && !known.stale
+	usable := known != nil && !known.stale && time.Since(known.located) < locationTime
 	c.mu.Unlock()
 	if usable {
 		return known, nil
@@ -232,7 +236,10 @@ func (c *Client) table(ctx context.Context, topic string) (*table, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &table{Publisher: p, topic: topic, idle: make([][]*conn, len(p.Addresses))}
+	if known != nil && c.confirm(known, p) {
+		return known, nil
+	}
+	t := &table{Publisher: p, topic: topic, idle: make([][]*conn, len(p.Addresses)), located: time.Now()}
 	if known != nil && known.Job == p.Job { // another job numbers its checkpoints anew
 		t.floor = c.raise(known, 0)
 	}
@@ -259,6 +266,17 @@ func (c *Client) table(ctx context.Context, topic string) (*table, error) {
 		t.retire()
 	}
 	return t, nil
+}
+
+// confirm retires a table whose publisher is now elsewhere, and reports whether the table can still be used.
+func (c *Client) confirm(t *table, now Publisher) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t.Job != now.Job || !slices.Equal(t.Addresses, now.Addresses) {
+		t.retire()
+	}
+	t.located = time.Now()
+	return !t.stale
 }
 
 // raise notes that a checkpoint was read, and returns the latest such one.

@@ -70,3 +70,33 @@ func TestOnlyItsOwnPublisherRefusesARead(t *testing.T) {
 		}
 	}
 }
+
+// The worker of a frozen TaskManager still answers after its tasks were started elsewhere.
+func TestABusyReaderLeavesAReplacedPublisher(t *testing.T) {
+	old := Publisher{Job: core.JobID{1}, Addresses: []string{"old"}} // Without a port, a dial fails at once.
+	for name, c := range map[string]struct {
+		now   Publisher
+		err   error
+		stays bool
+	}{
+		"unchanged":   {now: old, stays: true},
+		"moved":       {now: Publisher{Job: old.Job, Addresses: []string{"new"}}},
+		"another job": {now: Publisher{Job: core.JobID{2}, Addresses: old.Addresses}},
+		"gone":        {err: ErrNoPublisher},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			asked := 0
+			client := New(func(context.Context, string) (Publisher, error) { asked++; return c.now, c.err })
+			defer client.Close()
+			known := &table{Publisher: old, topic: "t", located: time.Now()}
+			client.tables["t"] = known
+			for _, want := range []bool{true, c.stays, c.stays} {
+				time.Sleep(locationTime * 2 / 3)
+				got, err := client.table(t.Context(), "t")
+				if (got == known) != want || c.stays && asked > 1 {
+					t.Errorf("%s: got %v, %v after %d questions", name, got, err, asked)
+				}
+			}
+		})
+	}
+}

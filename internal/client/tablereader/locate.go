@@ -21,7 +21,8 @@ type Publisher struct {
 	Secret    []byte   // nil without TLS
 }
 
-// Locate finds the publisher of a topic. A Client calls it for its first read of the topic, and after a failure.
+// Locate finds the publisher of a topic. A Client calls it for its first read of the topic, after a failure, and every
+// few seconds while it reads.
 type Locate func(ctx context.Context, topic string) (Publisher, error)
 
 // ErrNoPublisher is the error of a Locate for a topic that is not registered.
