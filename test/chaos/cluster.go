@@ -132,7 +132,7 @@ func (r *run) addNode(host *site.Host) error {
 			r.fail(model.Violated("crash", "%s has ended without a fault: %v", n, err))
 		}
 	})
-	return n.Shell("mkdir local/certs local/tmp local/unmounted; sync local")
+	return n.Shell("mkdir local/certs local/tmp shared/unmounted-" + n.Name + "; sync local shared")
 }
 
 // commandOn runs a node's flink-go with the settings of its daemon.

@@ -189,10 +189,11 @@ func fillSharedDisk(r *run, _ []*node, _ *rand.Rand, meanwhile func() error) err
 	return onEach([]site.Disk{r.site.Shared}, site.Disk.Fill, site.Disk.Free, meanwhile)
 }
 
-// hideMount leaves a folder of the host's own disk where checkpoints and savepoints should be.
+// hideMount leaves a folder that only this host sees where checkpoints and savepoints should be. Like an empty mount
+// point, it is on the disk of its parent. Otherwise the end of the fault would look like the loss of a mount.
 func hideMount(_ *run, victims []*node, _ *rand.Rand, meanwhile func() error) error {
 	return onEach(victims,
-		func(n *node) error { return n.Shell("mount --bind local/unmounted shared/state") },
+		func(n *node) error { return n.Shell("mount --bind shared/unmounted-" + n.Name + " shared/state") },
 		func(n *node) error { return n.Shell("umount --lazy shared/state") }, meanwhile)
 }
 
