@@ -84,7 +84,7 @@ func (r *role) beginResume(ctx context.Context, job *graph.JobGraph) (err error)
 	}
 	r.options.say(fmt.Sprintf("Resuming from %s.", job.Restore.Path))
 	if r.configured.Path != "" && run.From.URL != "" {
-		r.options.say(fmt.Sprintf("%s applies only to the first start. To start from it now, move away %s.",
+		r.options.say(fmt.Sprintf("%s is not used: it applies only while %s has no checkpoint or savepoint.",
 			conf.ExecutionStateRecoveryPath.Key, run.Dir))
 	}
 	if job.Fallbacks, err = run.Fallbacks(ctx, job, r.configured); err != nil || len(job.Fallbacks) > 0 {
