@@ -25,7 +25,7 @@ func TestLastingFaults(t *testing.T) {
 		(*lasting).fullDisk, (*lasting).cutLink, (*lasting).isolatedHost, (*lasting).unexplainedFailures,
 		(*lasting).lastResort, (*lasting).bugOfTheJob, (*lasting).outageForAll,
 	}
-	all, struck := seedRange(21, 175), make([]int, len(scenarios))
+	all, struck := seedRange(35, 175), make([]int, len(scenarios))
 	for _, seed := range all {
 		var l *lasting
 		n := int(seed) % len(scenarios)
@@ -40,7 +40,7 @@ func TestLastingFaults(t *testing.T) {
 		struck[n] += int(min(l.hits.Load(), 1))
 	}
 	t.Logf("%d seeds; the fault has struck in %v runs of each scenario", len(all), struck)
-	if len(all) >= 3*len(scenarios) && slices.Contains(struck, 0) {
+	if len(all) >= 35 && slices.Contains(struck, 0) {
 		t.Error("the fault of a scenario never struck")
 	}
 }
