@@ -221,7 +221,7 @@ func (c *comparison) compare(sections []snapshot.Section, now *graph.Operator) {
 		if id := string(s.Kind) + " " + s.Name; len(were) == 0 && !done[id] && now.States != nil {
 			done[id] = true
 			is, declares := own[id]
-			c.internalSection(s, is, declares, now)
+			c.internalSection(mostTelling(s, sections), is, declares, now)
 		}
 		for _, was := range were {
 			if done[was.id] {
@@ -244,6 +244,17 @@ func (c *comparison) compare(sections []snapshot.Section, now *graph.Operator) {
 			}
 		}
 	}
+}
+
+// mostTelling returns s, or the same section of another subtask if only that has a Meta. A subtask without open
+// windows, for example, does not record their size.
+func mostTelling(s snapshot.Section, sections []snapshot.Section) snapshot.Section {
+	for _, other := range sections {
+		if other.Kind == s.Kind && other.Name == s.Name && len(other.Meta) > 0 {
+			return other
+		}
+	}
+	return s
 }
 
 // undeclared returns the outcome for state that user functions create without declaring it. An unchanged connector is

@@ -37,7 +37,9 @@ func TestSettings(t *testing.T) {
 		"the operator has none":      {"1m", "", "dropped"}, // the operator would not read the section
 		"nothing was ever different": {"", "", "dropped"},
 	} {
-		was := Operator{ID: id, UID: "w", MaxParallelism: 128, Sections: []snapshot.Section{section(test.was), section(test.was)}}
+		// The first and the last subtask have no open window.
+		subtasks := []snapshot.Section{section(""), section(test.was), section(test.was), section("")}
+		was := Operator{ID: id, UID: "w", MaxParallelism: 128, Sections: subtasks}
 		var got []string
 		for _, s := range Check([]Operator{was}, job(test.now)).States {
 			got = append(got, s.String())
