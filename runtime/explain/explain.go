@@ -434,14 +434,14 @@ func eventTime(f *Facts) (Finding, bool) {
 				continue
 			}
 			for k, t := range f.Vertices[up].Subtasks {
-				if t.OutWatermark >= ahead || !v.waitsFor(up, &t, reached) || f.stillFor(&t) < idleAfter ||
+				if max(t.OutWatermark, reached) >= ahead || !v.waitsFor(up, &t, reached) || f.stillFor(&t) < idleAfter ||
 					t.Held >= heldShare || f.ago(t.Measured) >= stale {
 					continue
 				}
 				if p := f.origin(place{up, k}); needed && f.Vertices[p.vertex].lacksEventTime() {
 					return f.stalledBy(p), true
 				}
-				if found, ok := watermarkHolder(f, up, k, ahead); ok {
+				if found, ok := watermarkHolder(f, up, k, reached, ahead); ok {
 					return found, true
 				}
 			}
@@ -450,11 +450,12 @@ func eventTime(f *Facts) (Finding, bool) {
 	return Finding{}, false
 }
 
-// watermarkHolder explains a subtask that holds the watermark back. ahead is the highest watermark among its peers.
-func watermarkHolder(f *Facts, vertex, subtask int, ahead int64) (Finding, bool) {
+// watermarkHolder explains a subtask that holds the watermark back at reached. ahead is the highest watermark among its
+// peers.
+func watermarkHolder(f *Facts, vertex, subtask int, reached, ahead int64) (Finding, bool) {
 	v := &f.Vertices[vertex]
 	t := &v.Subtasks[subtask]
-	start := eventTimeAt(t.OutWatermark) + ": " + f.name(place{vertex, subtask})
+	start := eventTimeAt(max(t.OutWatermark, reached)) + ": " + f.name(place{vertex, subtask})
 	found := Finding{Cause: IdleSource, Vertex: vertex, Subtask: subtask, Metric: "sourceIdleTime", Value: float64(t.Silent),
 		Since: f.Now - t.Silent}
 	if quiet := f.ago(found.Since); quiet >= idleAfter {

@@ -115,6 +115,7 @@ type Subtask struct {
 	// The input and output watermarks, or NoWatermark if there is none yet.
 	InWatermark, OutWatermark int64
 	Split                     string // the split that has long held back its watermark; "" if none is known
+	HasActiveSplits           bool   // it makes watermarks, and is known not to be idle
 
 	Finished bool
 	Started  int64 // when it began to run

@@ -24,9 +24,10 @@ func (f *Facts) name(p place) string {
 func (f *Facts) stillFor(t *Subtask) time.Duration { return f.ago(max(t.WatermarkAt, t.Started)) }
 
 // waitsFor reports whether a subtask of the upstream vertex up counts for the watermark that v has reached. One that
-// this watermark has passed is idle.
+// this watermark has passed is idle, unless it says otherwise: an upgrade may have added it.
 func (v *Vertex) waitsFor(up int, t *Subtask, reached int64) bool {
-	return !t.Finished && t.OutWatermark >= reached && (t.OutWatermark != NoWatermark || !slices.Contains(v.Untimed, up))
+	isIdle := t.OutWatermark < reached && !t.HasActiveSplits
+	return !t.Finished && !isIdle && (t.OutWatermark != NoWatermark || !slices.Contains(v.Untimed, up))
 }
 
 func (v *Vertex) makesWatermarks() bool {

@@ -72,6 +72,15 @@ func TestTheHolderOfAWatermarkIsNamed(t *testing.T) {
 				f.Vertices[i].Operators[0].In = 1
 			}
 		}, "stalled", 0, "subtask 0 of rules has had no record for 59s"},
+		"a silent source that an upgrade has added": {func(f *Facts) {
+			each(f, func(t *Subtask) { old(t); t.WatermarkAt = now - 6_000 }, 2, 3)
+			added := &f.Vertices[0]
+			added.Operators[0].MakesWatermarks, added.Subtasks[0].HasActiveSplits = true, true
+			added.Subtasks[0].InputAt = 0
+		}, "stalled", 0, "subtask 0 of rules has had no record for 59s"},
+		"the same once it is idle": {func(f *Facts) {
+			f.Vertices[0].Operators[0].MakesWatermarks, f.Vertices[0].Subtasks[0].InputAt = true, 0
+		}, "healthy", -1, "Nothing"},
 		"an operator": {func(f *Facts) {
 			each(f, old, 2, 3)
 			f.Vertices[2].Untimed = []int{0}

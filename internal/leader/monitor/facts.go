@@ -155,6 +155,9 @@ func subtaskFacts(m *Set, a *scheduler.ArchivedAttempt, now int64) explain.Subta
 	}
 	var written float64
 	for _, name := range m.Names {
+		if strings.HasSuffix(name, ".numActiveSplits") {
+			t.HasActiveSplits = m.Values[name] > 0
+		}
 		if strings.HasSuffix(name, ".currentOutputWatermark") { // the last operator of the chain comes last
 			t.OutWatermark = watermarkOf(m.Values[name])
 		}
