@@ -1,15 +1,25 @@
 package servicewire
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 )
 
+// Body is a text in memory.
+type Body interface {
+	io.Reader
+	io.ReaderAt
+}
+
 // DecodeRecords reads a sequence of JSON values, or the elements of one array. It refuses null and unknown fields,
 // which would silently become zero values.
-func DecodeRecords[T any](body io.Reader, inArray bool) ([]T, error) {
+func DecodeRecords[T any](body Body, inArray bool) ([]T, error) {
 	d := json.NewDecoder(body)
 	d.DisallowUnknownFields()
 	bracket := func() (err error) {
@@ -22,10 +32,13 @@ func DecodeRecords[T any](body io.Reader, inArray bool) ([]T, error) {
 	err := bracket()
 	for err == nil && d.More() {
 		var record *T
+		start := d.InputOffset()
 		if err = d.Decode(&record); err == nil && record == nil {
 			err = errors.New("it is null")
 		} else if err == nil {
 			records = append(records, *record)
+		} else {
+			err = withField[T](err, io.NewSectionReader(body, start, d.InputOffset()-start))
 		}
 	}
 	if err == nil {
@@ -38,6 +51,24 @@ func DecodeRecords[T any](body io.Reader, inArray bool) ([]T, error) {
 		return nil, Invalid.Because("there is other text after record %d", len(records))
 	}
 	return records, nil
+}
+
+// withField adds the field to the error of a type that decodes itself, such as time.Time. encoding/json does not.
+func withField[T any](cause error, record io.Reader) error {
+	_, isNamed := errors.AsType[*json.UnmarshalTypeError](cause)
+	_, decodesItself := any(new(T)).(json.Unmarshaler)
+	text, _ := io.ReadAll(record) // It is in memory.
+	var fields map[string]json.RawMessage
+	if isNamed || decodesItself || json.Unmarshal(bytes.TrimLeft(text, ", \t\r\n"), &fields) != nil {
+		return cause
+	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		alone, _ := json.Marshal(map[string]json.RawMessage{name: fields[name]}) // It was just parsed.
+		if err := json.Unmarshal(alone, new(T)); err != nil {
+			return fmt.Errorf("field %q: %w", name, err)
+		}
+	}
+	return cause
 }
 
 // HasReplacedBytes reports whether encoding/json has met a string that is not UTF-8 while it wrote a text. It replaces

@@ -1,0 +1,30 @@
+package servicewire
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestABadRecordNamesItsField(t *testing.T) {
+	type event struct {
+		N      int
+		At     time.Time
+		Nested struct{ Until time.Time }
+	}
+	for bad, want := range map[string]string{
+		`{"n":1,"at":1798840800}`:  `record 2: field "at": `,
+		`{"at":"yesterday","n":1}`: `record 2: field "at": `,
+		`{"nested":{"until":"x"}}`: `record 2: field "nested": `,
+		`{"n":"1"}`:                "field event.N ",
+		`{"m":1}`:                  `record 2: json: unknown field "m"`,
+		`{"at":}`:                  "record 2: invalid character",
+	} {
+		for _, body := range []string{"{}\n" + bad + "{}", "[{} ,\n " + bad + ",{}]"} {
+			_, err := DecodeRecords[event](strings.NewReader(body), body[0] == '[')
+			if CodeOf(err) != Invalid || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v, want %s", body, err, want)
+			}
+		}
+	}
+}
