@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream/window"
 	"github.com/flink-go/flink-go/connectors/input"
 	"github.com/flink-go/flink-go/connectors/view"
+	"github.com/flink-go/flink-go/internal/engine/keysample"
 )
 
 type minute = window.Result[string, int]
@@ -98,6 +100,26 @@ func TestRecordFromTheFutureMakesNoOthersLate(t *testing.T) {
 				wantText(t, &g.log, "has an event time in the future")
 			}
 		})
+	}
+}
+
+func TestErrorPolicyTakesATimeThatFitsNoWindow(t *testing.T) {
+	g := start(t, "", func(env *stream.Env) {
+		times := stream.TimestampsMillis(func(o *order) int64 { return int64(o.Price) })
+		showLast(minutesOf(stream.EventTime(input.From[order](env, "orders"), times)).OnError(stream.Skip))
+	})
+	orders, spent := openShop(t, g.Client())
+	must(orders.Send(t.Context(), order{"1", "ann", 5}, order{"2", "ann", math.MaxInt64}, order{"3", "ann", 7}))
+	wantSpent(t, spent, "ann", 12, must(orders.Send(t.Context(), order{"4", "bob", 70_000})))
+}
+
+func TestKeyThatFormatsAWindowCanBeCompared(t *testing.T) {
+	was := keysample.Of(func(m minute) string { return fmt.Sprint(m.Key, m.Window.Start) })
+	now := keysample.Of(func(m minute) string { return fmt.Sprint(m.Key, m.Window) })
+	trait := func(s ...keysample.Sample) string { return keysample.Trait(s) }
+	same, other := keysample.Compare(trait(was), trait(was)), keysample.Compare(trait(was), trait(now))
+	if same.Text != "" || !other.Differs {
+		t.Errorf("unchanged: %+v, changed: %+v", same, other)
 	}
 }
 

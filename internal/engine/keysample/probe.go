@@ -22,6 +22,9 @@ const (
 	maxElements = 16 // of a slice or an array
 )
 
+// The String methods of this package only format their fields.
+const windowPackage = "github.com/flink-go/flink-go/api/stream/window"
+
 // rounds are the values of the made-up records. Each field has a variant of them, which replaces # by a digit.
 var rounds = []struct {
 	text   string
@@ -87,7 +90,7 @@ func (p *probe) collect(v reflect.Value, path string, depth int) {
 	switch v.Addr().Interface().(type) {
 	case *time.Time, *time.Duration:
 	case fmt.Stringer, fmt.Formatter, fmt.GoStringer, error:
-		p.hasMethods = true
+		p.hasMethods = p.hasMethods || v.Type().PkgPath() != windowPackage
 	}
 	switch {
 	case depth == 0 || len(p.fields) == maxFields:
