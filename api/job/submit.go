@@ -105,13 +105,13 @@ func submit(ctx context.Context, g *graph.JobGraph, r *role) (*Result, error) {
 	if err := client.Submit(ctx, g, binary); err != nil {
 		return nil, &InvocationError{err}
 	}
+	if r.detached && (g.Restore.Path != "" || len(resume.InputsOf(g)) > 0) {
+		if err := awaitRestore(ctx, client, g); err != nil {
+			return nil, err
+		}
+	}
 	_, _ = fmt.Fprintf(os.Stdout, "Job has been submitted with JobID %s\n", g.ID)
 	if r.detached {
-		if g.Restore.Path != "" || len(resume.InputsOf(g)) > 0 {
-			if err := awaitRestore(ctx, client, g); err != nil {
-				return nil, err
-			}
-		}
 		return &Result{JobID: g.ID, Status: core.JobInitializing, Detached: true}, nil
 	}
 	a := attachment{rest: r.rest, options: options, client: client, job: g.ID, perJob: r.perJob, guest: r.options.guest,
