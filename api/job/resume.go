@@ -72,6 +72,22 @@ func (r *role) checkInputs(ctx context.Context, job *graph.JobGraph) (err error)
 	})
 }
 
+// warnOfOtherInputs is for a job that was renamed together with its input. It cannot be refused, because it looks like
+// a second job that shares the directory.
+func (r *role) warnOfOtherInputs(ctx context.Context, job *graph.JobGraph) {
+	if len(resume.InputsOf(job)) == 0 {
+		return
+	}
+	others, err := r.resume.Inputs(job).Unclaimed(ctx)
+	if err != nil {
+		r.options.warn("it is unknown whether the directory has this job's state under other names: " + err.Error())
+	}
+	for _, other := range others {
+		r.options.warn("this job starts without the records of " + other + ": if it is that job under new names, " +
+			"give the job and the input their old names again")
+	}
+}
+
 // beginResume reports where the job starts. It is called once the restore is known to fit the program.
 func (r *role) beginResume(ctx context.Context, job *graph.JobGraph) (err error) {
 	run := r.resume
@@ -80,6 +96,7 @@ func (r *role) beginResume(ctx context.Context, job *graph.JobGraph) (err error)
 	}
 	if job.Restore.Path == "" {
 		r.options.say(fmt.Sprintf("Starting without state: there is no checkpoint in %s.", run.Dir))
+		r.warnOfOtherInputs(ctx, job)
 		return nil
 	}
 	r.options.say(fmt.Sprintf("Resuming from %s.", job.Restore.Path))

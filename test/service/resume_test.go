@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/api/service"
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/input"
+	"github.com/flink-go/flink-go/connectors/view"
 )
 
 // sell runs the shop for one order, after which ann has spent total. It returns the savepoint.
@@ -57,6 +58,22 @@ func TestRenamedJobMustContinueItsInput(t *testing.T) {
 	wantError(t, renamed(), job.ErrStopped)
 	wantError(t, renamed(), job.ErrStopped)
 	wantText(t, launch(t, dir, shop).stop(), `name the job "store" again`)
+}
+
+func TestJobThatIsRenamedWithItsInputIsWarned(t *testing.T) {
+	dir := t.TempDir()
+	last := sell(t, dir, 1)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var g guest
+	_, err := job.Execute(ctx, "store", func(env *stream.Env) {
+		sales := input.From[order](env.Checkpointing(stream.Every(time.Hour)), "sales")
+		stream.To(sales, view.Latest("last", func(o order) string { return o.ID }))
+	}, job.Guest(), job.Resume(dir), job.Logger(slog.New(slog.NewTextHandler(&g.log, nil))),
+		job.OnReady(func(*job.Running) { cancel() }))
+	wantError(t, err, job.ErrStopped)
+	wantText(t, &g.log, `without the records of input \"orders\" of job \"shop\", in file://`+last)
+	sell(t, dir, 2)
 }
 
 func TestPointerFollowsTheCheckpoints(t *testing.T) {

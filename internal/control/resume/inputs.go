@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
@@ -117,6 +118,31 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 			start, name, last.JobName, last.Job, in.advise(ctx, last, remedy), folder))
 	}
 	return nil
+}
+
+// Unclaimed describes the inputs in the directory that the job does not have, each with its last snapshot.
+func (in Inputs) Unclaimed(ctx context.Context) (inputs []string, _ error) {
+	root, err := in.Storage.Open(ctx, in.Root)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := root.List(ctx)
+	if err != nil && core.KindOf(err) != core.NotFound {
+		return nil, err
+	}
+	for _, e := range entries {
+		name, isInput := strings.CutPrefix(e.Name, inputFolderPrefix)
+		if !isInput || slices.Contains(InputsOf(in.Job), name) {
+			continue
+		}
+		last, _, err := in.last(ctx, name)
+		if err != nil {
+			return nil, fmt.Errorf("input %q: %w", name, err)
+		} else if last != nil {
+			inputs = append(inputs, fmt.Sprintf("input %q of job %q, in %s", name, last.JobName, last.URL))
+		}
+	}
+	return inputs, nil
 }
 
 func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) string {
