@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,6 +67,7 @@ type exactPhase struct {
 
 	rescaleAfter time.Duration // 0: soon after its start
 	allFormats   bool          // the requests include full checkpoints and native savepoints
+	refusals     byte          // Each submission needs its own job ID.
 }
 
 func newExact(seed uint64, dir func() string) *exact {
@@ -180,12 +182,21 @@ func (x *exact) String() string {
 		x.shape, len(x.ledger.partitions), x.ledger.partitions, x.ledger.second, x.ledger.publisher != nil, x.windows, x.shuffle, x.unchained, x.bounded, x.pebble, x.disk.plan, x.jobs)
 }
 
+// formerParallelism matches the documented refusal to rescale a snapshot in which only some inputs had ended.
+var formerParallelism = regexp.MustCompile(`cannot be shared out: give it the parallelism that it had, (\d+)`)
+
 // script runs the jobs.
 func (x *exact) script(ctx context.Context, c *Client) error {
 	from := ""
 	for i := range x.jobs {
 		last := i == len(x.jobs)-1
 		next, over, err := x.runJob(ctx, c, i, from, last)
+		remedy := formerParallelism.FindStringSubmatch(fmt.Sprint(err))
+		if remedy != nil {
+			x.jobs[i].parallelism, _ = strconv.Atoi(remedy[1])
+			x.jobs[i].refusals++
+			next, over, err = x.runJob(ctx, c, i, from, last)
+		}
 		if err != nil {
 			return fmt.Errorf("job %d: %w", i+1, err)
 		}
@@ -489,7 +500,7 @@ func (x *exact) compileWith(i, parallelism int, from string, sink stream.Sink[ex
 	}
 	compiled, err := graph.Translate(sg)
 	if err == nil {
-		compiled.Job.ID[15] = byte(i + 1)
+		compiled.Job.ID[14], compiled.Job.ID[15] = p.refusals, byte(i+1)
 		compiled.Job.Restore = graph.Restore{Path: from, Claim: p.claim && from != ""}
 	}
 	return compiled, err
