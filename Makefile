@@ -96,6 +96,9 @@ releases:
 e2e: $(TOOLS)/sample ## All other tests on real processes: kills, bad input, binaries of the releases
 	$(call stage,$(E2E))
 
+campaigns: $(TOOLS)/sample ## An hour of generated faults, the score of explain and a soak; needs TEST_SIZE=release
+	$(call stage,$(E2E))
+
 # The last tag halves Google's SDK.
 servers: $(TOOLS)/sample ## Connectors, formats and storage against real servers (Kafka, PostgreSQL, S3, ...) and Python
 	$(call stage,-tags 'e2e gcs disable_grpc_modules' $(PACKAGES_AT_ONCE))
@@ -123,7 +126,7 @@ race-compile: $(TOOLS)/sample
 # Build flags for a Go runtime whose scheduling repeats with the seed.
 SEEDED   = $$(go run ./internal/testkit/simtest/seeded)
 SCENARIOS = TestSeeds|TestExactlyOnce|TestRefillsAndRollouts|TestLastingFaults|TestAdaptiveIsNoWorseThanFixed
-SIMULATE = $(CURDIR)/.cache/sim.test -test.v -test.timeout 2h -test.run '^($(SCENARIOS))$$'
+SIMULATE = $(CURDIR)/.cache/sim.test -test.v -test.timeout 6h -test.run '^($(SCENARIOS))$$'
 
 sim: ## Simulated clusters with 10,000 seeds, in two processes (SEEDS=n from FIRST, SEED=n for one)
 	@mkdir -p .cache
@@ -137,7 +140,7 @@ sim: ## Simulated clusters with 10,000 seeds, in two processes (SEEDS=n from FIR
 	wait $$! && exit $$failed
 
 sim-pipelines: ## Simulated jobs that read each other, with 10,000 seeds (SEEDS=n)
-	go test $(SEEDED) -timeout 60m ./connectors/netty -run SimulatedPipelines -seeds $(or $(SEEDS),10000)
+	go test $(SEEDED) -timeout 6h ./connectors/netty -run SimulatedPipelines -seeds $(or $(SEEDS),10000)
 
 lint: lint-code lint-headers ## gofmt, go mod tidy and golangci-lint with go vet, on all code and tests
 

@@ -12,15 +12,18 @@ if [ "${1:-}" = idle ]; then
   # Linux shares the processors between sessions first, and each server has its own.
   echo 19 2>/dev/null >/proc/self/autogroup
   chrt --idle --pid 0 $$ 2>/dev/null
+fi
+if [ $# -gt 0 ]; then
   stages "${@:2}"
   exit
 fi
 
 sessions=()
-when_idle() {
-  setsid nice -n 19 tools/test-all.sh idle "$@" &
+in_background() {
+  setsid env --default-signal=INT,QUIT "$@" &
   sessions+=("-$!")
 }
+when_idle() { in_background nice -n 19 tools/test-all.sh idle "$@"; }
 trap 'kill -- "${sessions[@]}" 2>/dev/null; exit 130' INT TERM
 
 if [ "$TEST_SIZE" = release ]; then tools/stage.sh resume; else tools/stage.sh begin; fi || exit
@@ -30,14 +33,15 @@ wait
 # lint comes first, because it also compiles the tests for the later stages.
 when_idle lint typecheck api-check
 when_idle ui-check race-compile
-stages e2e servers setups clusters ui-test
 if [ "$TEST_SIZE" = release ]; then
-  stages test
+  in_background tools/test-all.sh beside campaigns
+  when_idle sim sim-pipelines
+  stages e2e servers setups clusters ui-test test race
   wait
-  stages sim sim-pipelines
 else
+  stages e2e servers setups clusters ui-test
   TEST_SIZE='' TEST_DAY='' stages test # make test, as in the README
   wait
+  stages race
 fi
-stages race
 tools/stage.sh report

@@ -20,24 +20,6 @@ func TestChaos(t *testing.T) {
 	playChaos(t, " begins: ", "-seed", "2", "-rounds", "2")
 }
 
-func TestChaosForAnHour(t *testing.T) {
-	prereq.From(t, prereq.Release, "it takes an hour")
-	t.Parallel()
-	playChaos(t, " begins: ", "-seed", "100", "-runs", "6", "-duration", "10m")
-}
-
-func TestExplainNamesGeneratedFaults(t *testing.T) {
-	prereq.From(t, prereq.Release, "each fault lasts 30 seconds")
-	t.Parallel()
-	playChaos(t, "verdict on ", "-seed", "1", "-mode", "explain", "-rounds", "30")
-}
-
-func TestUsageLevelsOffInASoak(t *testing.T) {
-	prereq.From(t, prereq.Release, "it takes two hours")
-	t.Parallel()
-	playChaos(t, ":tidy:", "-seed", "1", "-mode", "soak", "-duration", "2h")
-}
-
 // playChaos runs test/chaos, whose timeline must have an event and checked records.
 func playChaos(t *testing.T, event string, flags ...string) {
 	t.Helper()

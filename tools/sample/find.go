@@ -42,7 +42,7 @@ func findTests(files git.Files) map[string][]*test {
 	stages := map[string][]*test{}
 	for _, file := range slices.Sorted(maps.Keys(files)) {
 		for _, t := range testsOf(file, files[file]) {
-			stage := stageOf(t.folder)
+			stage := stageOf(file, t.folder)
 			isKnown := slices.ContainsFunc(stages[stage], func(other *test) bool { return *other == *t })
 			if !isKnown && (path.Ext(file) != ".go" || whole[t.folder] || tagged.MatchString(head(files[file]))) {
 				stages[stage] = append(stages[stage], t)
@@ -58,7 +58,10 @@ func head(text string) string {
 	return head
 }
 
-func stageOf(folder string) string {
+func stageOf(file, folder string) string {
+	if file == "test/e2e/campaigns_test.go" {
+		return "campaigns"
+	}
 	switch folder {
 	case "test/e2e":
 		return "e2e"
