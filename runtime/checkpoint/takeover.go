@@ -50,6 +50,10 @@ func (c *Coordinator) TakenOver(now time.Time, highest int64, stop bool) []Effec
 	return c.takeEffects()
 }
 
+// MayHaveOrphans says that a previous JobMaster may have triggered checkpoints, so Ended cleans up after them even if
+// none has completed. Call it only after Kept has registered all stored checkpoints.
+func (c *Coordinator) MayHaveOrphans() { c.anyTriggered = true }
+
 // operationOf returns the request that produced l, as far as the previous JobMaster stored it.
 func (c *Coordinator) operationOf(l *Completed) *operation {
 	for _, id := range l.Triggers {

@@ -168,7 +168,8 @@ func (c *checkpoints) started(found *startState, err error) bool {
 	case found.first > 0:
 		c.extras.first = found.first
 	}
-	if err != nil && c.plan.IsTakeover() && c.stopping.Load() && !isPermanent(err) {
+	hasSeenStorage := err == nil
+	if !hasSeenStorage && c.plan.IsTakeover() && c.stopping.Load() && !isPermanent(err) {
 		m.log.Warn("the job is canceled without its checkpoints, which cannot be read", keyCause, err)
 		found.kept, err = keptFromPointers(stored)
 	}
@@ -180,6 +181,9 @@ func (c *checkpoints) started(found *startState, err error) bool {
 		return false
 	}
 	c.orphans, c.orphanSavepoints = orphans(stored, found.there), orphanSavepoints(stored)
+	if hasSeenStorage && stored.GetFirst() > 0 {
+		c.core.MayHaveOrphans()
+	}
 	c.setFirstID(found.there)
 	c.startWatch()
 	return true

@@ -189,6 +189,40 @@ func TestDeletionsOutliveARescale(t *testing.T) {
 	})
 }
 
+func TestFilesOfAPredecessorGoThoughNoCheckpointHasCompleted(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		a := c.addTM("a", 1)
+		x, j, configure := c.withJournal(nil)
+		x.manual = true
+		first := c.newJob(configure, "source*1")
+		time.Sleep(11 * time.Second)
+		folder, err := x.store.Open(t.Context(), testDir+"/"+c.graph.ID.String()+"/shared")
+		if err == nil {
+			err = errors.Join(folder.Put(t.Context(), stateName("written"), nil), first.Close())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.kill(a)
+		job, was := c.graph, recovery(j, first)
+		second := c.newJob(func(cfg *Config) {
+			configure(cfg)
+			cfg.Job, cfg.Graph, cfg.Epoch, cfg.Recover = job, core.GraphID{}, 2, was
+		}, "source*1")
+		time.Sleep(5 * time.Second)
+		if err := second.Cancel(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		second.Recorded()
+		time.Sleep(5 * time.Second)
+		left := x.files(folder.URL())
+		if left != "" {
+			t.Errorf("shared files are left: %s", left)
+		}
+	})
+}
+
 // Without incremental checkpoints, the shared folder is not swept.
 func TestNothingIsListedWithoutSharedFiles(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
