@@ -228,7 +228,8 @@ func (m *Machine) CheckpointIfIdle(ctx context.Context, job string) error {
 		return fmt.Errorf("request a checkpoint: %w", err)
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusAccepted {
+	// A job that has begun to restart meanwhile answers with a conflict. It is not idle any more.
+	if response.StatusCode != http.StatusAccepted && response.StatusCode != http.StatusConflict {
 		return fmt.Errorf("request a checkpoint: %s", response.Status)
 	}
 	return nil
