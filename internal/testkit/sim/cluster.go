@@ -206,6 +206,7 @@ func (c *cluster) run() error {
 func (c *cluster) start() error {
 	if c.plan.Program != nil {
 		c.plan.Program.Disk.Log, c.plan.Program.Disk.Vain = c.log.With("node", "storage"), c.vain
+		c.plan.Program.Disk.Superseded = c.superseded
 		c.storage = c.plan.Program.Disk.Registry()
 	}
 	if err := c.lead(); err != nil {

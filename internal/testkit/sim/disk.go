@@ -38,6 +38,8 @@ type Disk struct {
 	Corrupts func(name string) bool
 	// Vain tells whether a checkpoint was begun by a JobManager that leads no more, and does not count. nil: there is none.
 	Vain func(location string) bool
+	// Superseded tells whether the registry has a later checkpoint of the same job.
+	Superseded func(*pb.CheckpointMetadata) bool
 }
 
 // DiskPlan is what goes wrong with a Disk; chances are per thousand operations.
@@ -223,6 +225,8 @@ func (d *Disk) lose(ctx context.Context) ([]string, error) {
 	return names, err
 }
 
+const joinedName = "chk-1000000000"
+
 // check reads every checkpoint and savepoint that is there with all its files: each must be restorable at any time
 // (docs/design/failure-model.md), but one that does not count, as a JobManager that leads no more has written of it what it did not know to be
 // in vain. Those that are kept do count. It returns where they are.
@@ -239,7 +243,8 @@ func (d *Disk) check(ctx context.Context, kept ...string) (locations []string, e
 		location := d.scope + "/" + path.Dir(n)
 		locations = append(locations, location)
 		meta, err := checkpoint.Read(ctx, d.plain, location, checkpointDir)
-		if err == nil {
+		// The joined checkpoint of a refill refers to the job's halting one, and is needed only as long as that.
+		if err == nil && (path.Base(location) != joinedName || !d.Superseded(meta.CheckpointMetadata)) {
 			err = meta.Source().Verify(ctx)
 		}
 		if err != nil && (slices.Contains(kept, location) || !d.vain(location)) {

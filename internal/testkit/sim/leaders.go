@@ -134,6 +134,13 @@ func (c *cluster) vain(location string) bool {
 	return err == nil && !slices.ContainsFunc(pointers, func(p *pb.CheckpointPointer) bool { return p.GetFolder() == location })
 }
 
+func (c *cluster) superseded(meta *pb.CheckpointMetadata) bool {
+	pointers, err := c.pointers(core.JobID(meta.GetJobId()))
+	return err == nil && slices.ContainsFunc(pointers, func(p *pb.CheckpointPointer) bool {
+		return p.GetCheckpoint() > meta.GetCheckpoint()
+	})
+}
+
 // pointers are those that are stored for a job, the newest last.
 func (c *cluster) pointers(id core.JobID) ([]*pb.CheckpointPointer, error) {
 	var pointers pb.CheckpointPointers
