@@ -20,6 +20,7 @@ install)
 start)
   [ -e "$LIB/zookeeper/.installed" ] || missing ZooKeeper
   command -v "$JAVA" >/dev/null || missing Java
+  alive zookeeper || rm -rf "$TOP" # A run that was killed has left its topics.
   mkdir -p "$TOP"
   printf '%s\n' tickTime=500 "dataDir=$TOP" "clientPort=$PORT" clientPortAddress=127.0.0.1 admin.enableServer=false '4lw.commands.whitelist=ruok' >"$TOP/zoo.cfg"
   echo authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider >>"$TOP/zoo.cfg"
