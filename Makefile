@@ -55,7 +55,10 @@ image: ## The container image as an archive in dist/, without Docker (IMAGE=name
 
 # The three sizes of tests
 
-test: unit smoke ## Quick size: every package, and a smoke test on real processes; needs only Go and make
+# The two stages run at once, so what both need is compiled first.
+test: ## Quick size: every package, and a smoke test on real processes; needs only Go and make
+	go list -export ./cmd/flink-go >/dev/null
+	@$(MAKE) --no-print-directory -j 2 unit smoke
 
 test-all: ## CI size: test, lint, types, and the day's sample of each kind of larger test
 	@TEST_SIZE=ci tools/test-all.sh
@@ -68,9 +71,9 @@ test-plan: $(TOOLS)/sample ## Which of the larger tests test-all runs, and why i
 
 # Their stages
 
-# test/sql takes the longest, so it starts first.
+# test/sql takes the longest, so it starts first. Fewer GC cycles save time; the release size keeps the default.
 unit: ## The tests of go test ./...
-	$(call go_test,$(PACKAGES_AT_ONCE) ./test/sql ./...)
+	$(if $(TEST_SIZE),,GOGC=400) $(call go_test,$(PACKAGES_AT_ONCE) ./test/sql ./...)
 
 # End-to-end tests mostly wait for timeouts and checkpoints, so more of them run at once than there are cores.
 E2E = -tags e2e -parallel 4
