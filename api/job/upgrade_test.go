@@ -46,6 +46,25 @@ func TestChangedKeyIsRefusedBeforeTheStart(t *testing.T) {
 	}
 }
 
+func sumsOfOpenWindows[K comparable, V int64 | float64](s *stream.Stream[uint64]) {
+	at := stream.Timestamps(func(n uint64) time.Time { return time.UnixMilli(int64(n % 5)) }).OutOfOrder(time.Hour)
+	timed := stream.EventTime(stream.Map(s, func(n uint64) uint64 { return n }), at).UID("time")
+	in := stream.KeyBy(timed, func(uint64) (key K) { return key })
+	stream.Discard(window.Sums(in, window.Tumbling(time.Millisecond), func(uint64) V { return 1 }).UID("sums"))
+}
+
+func TestChangedTypeOfManyWindowsIsRefusedOnceWithARemedy(t *testing.T) {
+	retained(t, sumsOfOpenWindows[string, int64])
+	for reason, changed := range map[string]func(*stream.Stream[uint64]){
+		"key was": sumsOfOpenWindows[int64, int64], "cannot become": sumsOfOpenWindows[string, float64],
+	} {
+		err := readNumbers(t, 1, changed)
+		if err == nil || strings.Count(err.Error(), reason) != 1 || !strings.Contains(err.Error(), "another uid") {
+			t.Errorf("got %v, want %q once, and a remedy", err, reason)
+		}
+	}
+}
+
 // A job that sets no max parallelism keeps that of its state, although it would derive another one.
 func TestMaxParallelismIsInherited(t *testing.T) {
 	var counted atomic.Int64

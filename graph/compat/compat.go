@@ -133,7 +133,7 @@ func Check(was []Operator, job *graph.JobGraph) *Report {
 		op.Sections = slices.DeleteFunc(slices.Clone(op.Sections), isTaskSection)
 		seen[op.ID] = true
 		c := &comparison{report: r, name: cmp.Or(op.UID, op.Name, op.ID.String()), id: op.ID.String(), before: op.Name}
-		c.undoesRenames = job.UndoesRenames
+		c.undoesRenames, c.hasSQL = job.UndoesRenames, len(sql.Now) > 0
 		v, now := vertexOf(job, op.ID)
 		switch {
 		case len(op.Sections) == 0, now == nil && Disposable(op.Sections):
@@ -194,10 +194,21 @@ type comparison struct {
 	before   string // the operator's name in the checkpoint
 
 	undoesRenames bool // see graph.JobGraph
+	hasSQL        bool // the job has operators that cannot be given a UID
+	keyIsRefused  bool
 }
 
 func (c *comparison) add(state, kind string, o Outcome, details ...string) {
 	c.report.States = append(c.report.States, State{Operator: c.name, ID: c.id, Name: state, Kind: kind, Outcome: o, Details: details})
+}
+
+// refuseType is for a key or state whose new type cannot hold the stored values.
+func (c *comparison) refuseType(state, kind string, reasons ...string) {
+	if !c.hasSQL {
+		reasons = append(reasons, "keep the old type, or start anew: give the operator another uid, and then allow "+
+			"state that is not restored")
+	}
+	c.add(state, kind, Refused, reasons...)
 }
 
 // compare compares sections with what the operator declares.
@@ -362,13 +373,20 @@ func (c *comparison) section(was, now *stateGroup) {
 		return
 	}
 	if !codec.SameLayout(was.key, now.key) {
-		c.add("", "", Refused, fmt.Sprintf("its key was %v and is %v now: the key of state cannot change", was.key, now.key))
+		if !c.keyIsRefused {
+			c.refuseType("", "",
+				fmt.Sprintf("its key was %v and is %v now: the key of state cannot change", was.key, now.key))
+		}
+		c.keyIsRefused = true
+		return
+	}
+	if now.pattern() && now.refused { // Each slice of a window would be refused for the same reason.
 		return
 	}
 	for _, s := range was.states {
 		i := slices.IndexFunc(now.states, func(n keyed.State) bool { return n.Name == s.Name || now.pattern() })
 		if i >= 0 {
-			c.state(&s, &now.states[i])
+			now.refused = c.state(&s, &now.states[i])
 		} else if !strings.HasPrefix(s.Name, backend.OptionalPrefix) {
 			c.add(s.Name, string(s.Kind), Dropped)
 		}
@@ -380,7 +398,7 @@ func (c *comparison) section(was, now *stateGroup) {
 	}
 }
 
-func (c *comparison) state(was, now *keyed.State) {
+func (c *comparison) state(was, now *keyed.State) (refused bool) {
 	if !c.undoesRenames {
 		serde.ForgetFormerNames(was.Entry)
 		serde.ForgetFormerNames(was.Value)
@@ -389,7 +407,7 @@ func (c *comparison) state(was, now *keyed.State) {
 	kind := string(now.Kind)
 	switch {
 	case result.Err() != nil:
-		c.add(was.Name, kind, Refused, texts(result.Refused)...)
+		c.refuseType(was.Name, kind, texts(result.Refused)...)
 	case len(result.Changes) > 0:
 		c.add(was.Name, kind, Migrated, texts(slices.Concat(result.Changes, result.Suspected))...)
 		added := &c.report.States[len(c.report.States)-1]
@@ -397,6 +415,7 @@ func (c *comparison) state(was, now *keyed.State) {
 	default:
 		c.add(was.Name, kind, Kept)
 	}
+	return result.Err() != nil
 }
 
 func texts(changes []codec.Change) []string {
@@ -415,6 +434,7 @@ type stateGroup struct {
 	found  bool // matched by a part of the checkpoint
 	// unlisted marks checkpointed operator state that was not declared. It may be used again, with another type.
 	unlisted bool
+	refused  bool // the state that was last compared with it does not fit
 }
 
 // pattern reports whether the ID ends with an asterisk, and so matches every ID with that prefix.
