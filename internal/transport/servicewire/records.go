@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Body is a text in memory.
@@ -38,7 +39,7 @@ func DecodeRecords[T any](body Body, inArray bool) ([]T, error) {
 		} else if err == nil {
 			records = append(records, *record)
 		} else {
-			err = withField[T](err, io.NewSectionReader(body, start, d.InputOffset()-start))
+			err = withTimeFormat(withField[T](err, io.NewSectionReader(body, start, d.InputOffset()-start)))
 		}
 	}
 	if err == nil {
@@ -53,7 +54,16 @@ func DecodeRecords[T any](body Body, inArray bool) ([]T, error) {
 	return records, nil
 }
 
-// withField adds the field to the error of a type that decodes itself, such as time.Time. encoding/json does not.
+// withTimeFormat adds an example to an error of time.Time, because a sender need not know Go's layouts.
+func withTimeFormat(cause error) error {
+	_, isOfTime := errors.AsType[*time.ParseError](cause)
+	if isOfTime || strings.Contains(cause.Error(), "Time.UnmarshalJSON") {
+		return fmt.Errorf(`%w; write a time as in RFC 3339, such as "2026-05-17T09:30:00Z"`, cause)
+	}
+	return cause
+}
+
+// withField adds the path that encoding/json leaves out for an unknown field, and for a type that decodes itself.
 func withField[T any](cause error, record io.Reader) error {
 	_, isNamed := errors.AsType[*json.UnmarshalTypeError](cause)
 	_, decodesItself := any(new(T)).(json.Unmarshaler)
@@ -62,10 +72,12 @@ func withField[T any](cause error, record io.Reader) error {
 	}
 	text, _ := io.ReadAll(record) // It is in memory.
 	path := failingPath(bytes.TrimLeft(text, ", \t\r\n"), maxPath, func(part []byte) bool {
-		err := json.Unmarshal(part, new(T))
+		d := json.NewDecoder(bytes.NewReader(part))
+		d.DisallowUnknownFields()
+		err := d.Decode(new(T))
 		return err != nil && err.Error() == cause.Error()
 	})
-	if len(path) == 0 {
+	if len(path) == 0 || len(path) == 1 && strings.HasPrefix(cause.Error(), "json: unknown field") {
 		return cause
 	}
 	return fmt.Errorf("field %q: %w", strings.Join(path, "."), cause)

@@ -19,6 +19,9 @@ func TestABadRecordNamesItsField(t *testing.T) {
 		`{"at":{"year":2027}}`:     `record 2: field "at": `,
 		`{"n":"1"}`:                "field event.N ",
 		`{"m":1}`:                  `record 2: json: unknown field "m"`,
+		`{"nested":{"m":{"k":1}}}`: `record 2: field "nested.m": json: unknown field`,
+		`{"at":"2027-01-02"}`:      "RFC 3339",
+		`{"at":1}`:                 "RFC 3339",
 		`{"at":}`:                  "record 2: invalid character",
 	} {
 		for _, body := range []string{"{}\n" + bad + "{}", "[{} ,\n " + bad + ",{}]"} {
