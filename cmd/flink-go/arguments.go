@@ -25,17 +25,17 @@ func withoutSeparator(args []string) []string {
 
 // warnOfMisplacedFlags is for those that the program gets as they are, although that is probably not meant.
 func (a *app) warnOfMisplacedFlags(c *cobra.Command, args []string) {
-	if len(args) < 2 || args[1] == "--" || isScript(args) || isPipeline(args) {
+	if len(args) < 2 || isScript(args) || isPipeline(args) {
 		return
 	}
 	for i, arg := range args {
-		if arg == "--" && len(programFlags(args[i:])) > 0 {
+		if i > 1 && arg == "--" && args[i-1] != "--" && len(programFlags(args[i:])) > 0 {
 			a.warnOnce("the program gets this -- too, and Go's flag package ignores the flags after it: " +
 				"put flink-go's options before the program, and leave out the --")
 			return
 		}
 		name, _, _ := strings.Cut(arg, "=")
-		if strings.HasPrefix(name, "--") && c.Flags().Lookup(name[2:]) != nil {
+		if args[1] != "--" && strings.HasPrefix(name, "--") && c.Flags().Lookup(name[2:]) != nil {
 			a.warnOnce(fmt.Sprintf("%s goes to the program: put it before the program if it is for flink-go, "+
 				"and otherwise write -- directly after the program", name))
 		}
