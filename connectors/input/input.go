@@ -19,10 +19,13 @@ import (
 // Checkpoints are the only copy of those records. So the job must take periodic ones, keeps the last when it fails or
 // is canceled, and needs job.Resume if it is embedded.
 //
+// If the records go directly to stream.EventTime with stream.Timestamps, the input refuses one whose time is the zero
+// time.Time. It calls the timestamp function for that, concurrently.
+//
 // A name has letters, digits, underscores, dots and dashes, and belongs to one job of a cluster. The source's UID is
 // "input:" and the name.
 func From[T any](env *stream.Env, name string) *stream.Stream[T] {
-	return add(env, service.Input[T]{Name: name})
+	return add(env, &service.Input[T]{Name: name})
 }
 
 // Distinct is From for records that have an ID. It refuses one whose ID is empty. It acknowledges and drops one whose
@@ -32,15 +35,18 @@ func Distinct[T any](env *stream.Env, name string, id func(T) string, remember t
 	if remember < time.Second {
 		(*plan.Plan)(env).Fault("input %q remembers IDs for %v: want at least a second", name, remember)
 	}
-	records := add(env, service.Input[T]{Name: name, ID: id, Remembers: remember})
+	in := &service.Input[T]{Name: name, ID: id, Remembers: remember}
+	records := stream.Distinct(stream.KeyBy(add(env, in), id), state.TTL(remember))
+	in.Timestamps = (*plan.Plan)(env).Last().TimestampFunction
 	// More subtasks would change the order of the records in a call.
-	return stream.Distinct(stream.KeyBy(records, id), state.TTL(remember)).Parallelism(1).UID("input:" + name + ":ids")
+	return records.Parallelism(1).UID("input:" + name + ":ids")
 }
 
-func add[T any](env *stream.Env, in service.Input[T]) *stream.Stream[T] {
+func add[T any](env *stream.Env, in *service.Input[T]) *stream.Stream[T] {
 	p := (*plan.Plan)(env)
 	in.Host = p.Host()
 	records := stream.From(env, in.Source())
 	p.Last().ServeInput(in.Name)
+	in.Timestamps = p.Last().TimestampFunction
 	return records
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/job"
+	"github.com/flink-go/flink-go/api/service"
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/api/stream/streamtest"
 	"github.com/flink-go/flink-go/api/stream/window"
@@ -99,6 +101,33 @@ func TestRecordFromTheFutureMakesNoOthersLate(t *testing.T) {
 				wantError(t, g.stop(), job.ErrStopped)
 				wantText(t, &g.log, "has an event time in the future")
 			}
+		})
+	}
+}
+
+func TestRecordWithoutATimeIsRefusedUnlessTheProgramSeesItFirst(t *testing.T) {
+	type orders = *stream.Stream[order]
+	known := map[int]time.Time{5: time.Unix(5, 0), 7: time.Unix(7, 0), 70: time.Unix(70, 0)}
+	times := stream.Timestamps(func(o order) time.Time { return known[o.Price] })
+	for name, read := range map[string]func(*stream.Env) orders{
+		"From":     func(env *stream.Env) orders { return input.From[order](env, "orders") },
+		"Distinct": ordersOf,
+		"Map": func(env *stream.Env) orders {
+			return stream.Map(ordersOf(env), func(o order) order { o.Price = cmp.Or(o.Price, 7); return o })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := start(t, "", func(env *stream.Env) { showLast(minutesOf(stream.EventTime(read(env), times))) })
+			in, spent := openShop(t, g.Client())
+			_, err := in.Send(t.Context(), order{"1", "ann", 5}, order{"2", "ann", 0})
+			if name == "Map" {
+				wantError(t, err, nil)
+			} else {
+				wantError(t, err, service.ErrInvalid)
+				wantText(t, err, "record 2 has no event time")
+				must(in.Send(t.Context(), order{"1", "ann", 5}, order{"2", "ann", 7}))
+			}
+			wantSpent(t, spent, "ann", 12, must(in.Send(t.Context(), order{"3", "bob", 70})))
 		})
 	}
 }

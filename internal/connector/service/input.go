@@ -22,17 +22,21 @@ type Input[T any] struct {
 	ID   func(T) string // nil if records have none
 	// Remembers is how long the operator after the source drops a repeated ID.
 	Remembers time.Duration
+	// Timestamps is plan.Node.TimestampFunction of the stream that the program gets.
+	Timestamps func() any
 }
 
 // Source returns the source, which has one subtask so that the records of a call keep their order.
-func (in Input[T]) Source() stream.Source[T] {
+func (in *Input[T]) Source() stream.Source[T] {
 	name := servicewire.Name{Kind: servicewire.Input, Text: in.Name}
 	shape, badType := servicewire.ShapeOf(reflect.TypeFor[T]())
 	open := func(ctx *stream.RuntimeContext) (stream.Reader[T], error) {
 		if err := checkPosition(ctx, name); err != nil {
 			return nil, err
 		}
-		q := newQueue(newEndpoint(function.Operator(ctx)), in.decode)
+		timeOf, _ := in.Timestamps().(func(T) time.Time)
+		decode := func(body string) (any, error) { return in.decode(body, timeOf) }
+		q := newQueue(newEndpoint(function.Operator(ctx)), decode)
 		if err := q.open(in.Host, name, servicewire.Description{Value: shape, Remembers: in.Remembers}, q); err != nil {
 			_ = q.Close() // It cannot fail.
 			return nil, err
@@ -45,14 +49,17 @@ func (in Input[T]) Source() stream.Source[T] {
 	}
 }
 
-// decode runs outside the task, so that a bad record fails its call and not the job.
-func (in Input[T]) decode(body string) (any, error) {
+// decode runs outside the task, so that a bad record fails its call and not the job. timeOf may be nil.
+func (in *Input[T]) decode(body string, timeOf func(T) time.Time) (any, error) {
 	var records []T
 	err := operators.Catch(func() (err error) {
 		records, err = servicewire.DecodeRecords[T](strings.NewReader(body), false)
 		for i, record := range records {
 			if in.ID != nil && in.ID(record) == "" {
 				return fmt.Errorf("record %d has no ID", i+1)
+			}
+			if timeOf != nil && timeOf(record).IsZero() { // It would be acknowledged, and then dropped as late.
+				return fmt.Errorf("record %d has no event time: set the field that the job's Timestamps reads", i+1)
 			}
 		}
 		return err

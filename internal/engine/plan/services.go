@@ -70,6 +70,24 @@ func (n *Node) ServeInput(name string) {
 	n.serve(&n.plan.services.inputs, "input", name)
 }
 
+// TimestampFunction returns the program's function that gives each record of n its event time before any other code
+// sees it, or nil. The program must be complete.
+func (n *Node) TimestampFunction() any {
+	if n.strategy != nil {
+		return n.strategy.Function
+	}
+	var readers []*Node
+	for _, other := range n.plan.nodes {
+		if slices.ContainsFunc(other.Inputs, func(e graph.StreamEdge) bool { return e.Source.Index == n.Index }) {
+			readers = append(readers, other)
+		}
+	}
+	if len(readers) != 1 || readers[0].Verb != eventTimeVerb {
+		return nil
+	}
+	return readers[0].strategy.Function
+}
+
 // ServeView says that clients read the state of a sink.
 func (n *Node) ServeView(name string) { n.serve(&n.plan.services.views, "view", name) }
 
