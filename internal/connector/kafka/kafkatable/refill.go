@@ -74,6 +74,9 @@ func (d *presentMessages) CheckTarget(ctx context.Context, f *refill.Filling) {
 	d.keys = d.table.newOwnKeys(ctx, f, d.sink)
 }
 
+// Stage refuses all messages, because only Add compares and checks them.
+func (*presentMessages) Stage(*kafka.RawMessage) bool { return false }
+
 func (d *presentMessages) Add(m *kafka.RawMessage) (int, error) {
 	rows, err := d.compare(m)
 	if err == nil && d.keys != nil {

@@ -3,12 +3,15 @@ package kafkatable
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/flink-go/flink-go/api/job"
+	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph/snapshot"
 	"github.com/flink-go/flink-go/internal/connector/kafka"
@@ -19,6 +22,39 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
+
+func TestARefillFindsTheRecordsThatTheSinkWouldWriteOtherwise(t *testing.T) {
+	base, client := fakeTopics(t, "t")
+	target := connecttest.Table(connecttest.IDAndName, "connector=upsert-kafka", "topic=t", "key.format=json",
+		"value.format=json", strings.Fields(base)[2])
+	target.PrimaryKey = []string{"id"}
+	var want, got []bool
+	for id := range 40 {
+		rest := []string{`,"name":"a"`, `,"name":"a","removed":1`, ``, `,"name":null`}[id%4]
+		want = append(want, id%4 == 1 || id%4 == 2)
+		record := kgo.KeyStringRecord(fmt.Sprintf(`{"id":%d}`, id), fmt.Sprintf(`{"id":%d%s}`, id, rest))
+		record.Topic = "t"
+		if err := client.ProduceSync(t.Context(), record).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	present, err := connect.OpenPresent(target, "sink")
+	if err != nil {
+		t.Fatal(err)
+	}
+	collect := connecttest.Collector{Add: func(b *vector.Batch) {
+		for i := range b.Len {
+			got = append(got, b.Op(i) == connect.Differs)
+		}
+	}}
+	_, err = job.Execute(t.Context(), "test", func(env *stream.Env) {
+		rows := stream.From(env.Parallelism(1), present)
+		stream.To(rows, func(*stream.RuntimeContext) (stream.Writer[vector.Batch], error) { return collect, nil })
+	})
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("the records differ: %v, want %v; %v", got, want, err)
+	}
+}
 
 func TestARefillRefusesRecordsThatTheSinkCannotReplace(t *testing.T) {
 	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(5, "t"))
