@@ -42,7 +42,8 @@ func pressureWorkloads() (all []*workload) {
 	add := func(name string, needs, events []string, run func(*trial, load)) {
 		for _, l := range loads() {
 			all = append(all, &workload{
-				name: name + "/" + l.name, isSmall: true, peersHang: true, run: func(t *trial) { run(t, l) },
+				name: name + "/" + l.name, isSmall: true, peersHang: true, backlog: l.rows * l.width,
+				run: func(t *trial) { run(t, l) },
 				fits: func(s setup) bool {
 					return s.hasAll([]string{cluster, disk}) && s.hasAll(needs) && slices.ContainsFunc(events, s.has) &&
 						!s.has(noCheckpoints)

@@ -20,6 +20,8 @@ type workload struct {
 
 	isSmall   bool // Each subtask of an operator has a worker of its own, with the memory of smallWorker.
 	peersHang bool // The lists of brokers and JobManagers begin with one that never answers.
+	// backlog is how many bytes of input wait for its job, if they are many.
+	backlog int
 }
 
 // family is a kind of workloads.

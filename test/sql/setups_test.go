@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/flink-go/flink-go/internal/testkit/frozen"
 	"github.com/flink-go/flink-go/internal/testkit/prereq"
 	"github.com/flink-go/flink-go/internal/testkit/programs"
@@ -72,16 +74,26 @@ func startCluster(dir, bin string, slots int) (*machine.Machine, error) {
 	return machine.Start(o)
 }
 
+// backlogPerLane is in bytes. A trial with more keeps the cores busy, so other lanes wait for it.
+const backlogPerLane = 300_000_000
+
 // run runs some workloads in their set-ups, and notes the features of each.
 func (s *suite) run(t *testing.T, all []*outcome) {
 	t.Helper()
 	var next atomic.Int32
 	var running sync.WaitGroup
+	lanes := int64(len(s.lanes))
+	free := semaphore.NewWeighted(lanes)
 	for _, l := range s.lanes {
 		running.Go(func() {
 			for i := int(next.Add(1)); i <= len(all); i = int(next.Add(1)) {
 				o := all[i-1]
-				t.Run(o.family+"/"+o.name+"/"+o.setup.String(), func(t *testing.T) { l.try(t, o) })
+				t.Run(o.family+"/"+o.name+"/"+o.setup.String(), func(t *testing.T) {
+					share := min(1+int64(o.backlog-1)/backlogPerLane, lanes)
+					must(t, free.Acquire(t.Context(), share))
+					defer free.Release(share)
+					l.try(t, o)
+				})
 			}
 		})
 	}
