@@ -36,6 +36,7 @@ type editTrial struct {
 	sent   map[string]int // by path: the number of records that the real input has
 	topics map[string]bool
 	atKill map[string]map[string]sinkRow // by target: its rows when the job was killed early
+	atEdit map[string]map[string]sinkRow // by target: the result in the snapshot of the edit
 }
 
 func runEdit(t *trial, random *rand.Rand) {
@@ -50,7 +51,7 @@ func runEdit(t *trial, random *rand.Rand) {
 	for t.setup.has(materialized) && len(next.inserts) > 1 {
 		next, what, _ = first.edited(random)
 	}
-	e := &editTrial{t, newEditedJob(t.T, random, first), map[string]int{}, map[string]bool{}, nil}
+	e := &editTrial{t, newEditedJob(t.T, random, first), map[string]int{}, map[string]bool{}, nil, nil}
 	e.start(e.real(first))
 	e.model.feed(5 + random.IntN(30))
 	e.send()
@@ -60,6 +61,10 @@ func runEdit(t *trial, random *rand.Rand) {
 	}
 	t.Log("the edit:", what)
 	e.edit(next)
+	e.atEdit = map[string]map[string]sinkRow{}
+	for _, in := range e.model.script.inserts {
+		e.atEdit[in.target()] = e.model.result(e.model.script, in)
+	}
 	e.feedAndCompare()
 	if t.setup.release() == "" {
 		e.disturb()
@@ -212,11 +217,17 @@ func (e *editTrial) feedAndCompare() {
 
 // promisedRowsOf leaves out the keys that only the killed attempt has produced. The sink is at-least-once, so if a
 // deletion on one input of a join overtakes the replay of the other, the next attempt neither writes nor deletes them.
+// In the same way, it may not write a key whose result is again the one that it has restored.
 func (e *editTrial) promisedRowsOf(in insert) map[string]sinkRow {
 	rows, result := e.rowsOf(in), e.model.result(e.model.script, in)
 	maps.DeleteFunc(rows, func(key string, row sinkRow) bool {
 		return result[key] == "" && e.atKill[in.target()][key] == row
 	})
+	for key, row := range rows {
+		if in.joined && e.atKill[in.target()][key] == row && e.atEdit[in.target()][key] == result[key] {
+			rows[key] = result[key]
+		}
+	}
 	return rows
 }
 

@@ -20,9 +20,9 @@ func WarnOfStaleKeys(o Output, warn func(at syntax.Pos, text string)) {
 		if _, joins := cause.Op.(logical.Join); joins {
 			name = "join"
 		}
-		warn(cause.Pos, fmt.Sprintf("after a failure, table %s can keep a key that this %s no longer has, because "+
-			"it is written at least once: for Kafka or PostgreSQL, set 'sink.delivery-guarantee' = 'exactly-once', "+
-			"or else refill the job after a failure", o.Table.Name, name))
+		warn(cause.Pos, fmt.Sprintf("after a failure, table %s can keep a key or a value that this %s no longer has, "+
+			"because it is written at least once: for Kafka or PostgreSQL, set 'sink.delivery-guarantee' = "+
+			"'exactly-once', or else refill the job after a failure", o.Table.Name, name))
 	}
 }
 
