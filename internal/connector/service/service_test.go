@@ -147,7 +147,7 @@ func TestViewThatLoadsOrIsCutOffGivesNoAnswer(t *testing.T) {
 func TestCallsAreAnsweredByWhatTheTaskHasDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var master fakeMaster
-		q := newQueue(master.endpoint(), Input[int]{}.decode)
+		q := newQueue(master.endpoint(), decodeNumbers)
 		send := func(body string) chan error {
 			outcome := make(chan error, 1)
 			go func() {
@@ -175,7 +175,7 @@ func TestCallsAreAnsweredByWhatTheTaskHasDone(t *testing.T) {
 		wantCode(t, <-late, servicewire.Unknown)
 		wantCode(t, <-untaken, servicewire.Unavailable)
 
-		q = newQueue(master.endpoint(), Input[int]{}.decode)
+		q = newQueue(master.endpoint(), decodeNumbers)
 		large := send(strings.Repeat(" ", maxWaitingBytes-callBytes))
 		wantCode(t, <-send("6"), servicewire.Busy)
 		q.take()
@@ -197,7 +197,7 @@ func TestNameHasOneJobAndItsLatestAttempt(t *testing.T) {
 }
 
 func TestRequestNeedsAValidTicket(t *testing.T) {
-	q := newQueue(new(fakeMaster).endpoint(), Input[int]{}.decode)
+	q := newQueue(new(fakeMaster).endpoint(), decodeNumbers)
 	defer q.Close()
 	wantCode(t, q.open(nil, servicewire.Name{Kind: servicewire.Input, Text: "i"}, servicewire.Description{}, q), 0)
 	soon := time.Now().Add(time.Hour)
@@ -218,3 +218,5 @@ func TestRequestNeedsAValidTicket(t *testing.T) {
 		wantCode(t, err, want)
 	}
 }
+
+func decodeNumbers(body string) (any, error) { return new(Input[int]).decode(body, nil) }
