@@ -106,6 +106,9 @@ func (s *Server) stateWarnings(ctx context.Context, running *graph.JobGraph, in 
 		return []string{"the job's warnings will tell whether its state loses fields: " + err.Error()}
 	}
 	warnings := change.Warnings(running, next)
+	if in.GetAllowNonRestored() {
+		warnings = append(warnings, change.Losses(running, next)...)
+	}
 	if len(in.GetJobGraph()) > 0 || s.cfg.Registry == nil {
 		return warnings
 	}

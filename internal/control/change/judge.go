@@ -58,9 +58,7 @@ func keyWarning(c lineage.KeyChange) string {
 	return fmt.Sprintf("operator %q: %s", cmp.Or(c.UID, c.Name), c.Text)
 }
 
-// Warnings names the states of a running job that lose fields in the next version, or may get other keys, and the
-// topics that change. It goes by what the two declare, and so needs no checkpoint.
-func Warnings(running, next *graph.JobGraph) []string {
+func checkDeclared(running, next *graph.JobGraph) *compat.Report {
 	var was []compat.Operator
 	for _, op := range lineage.Of(running) {
 		was = append(was, compat.Operator{
@@ -68,7 +66,27 @@ func Warnings(running, next *graph.JobGraph) []string {
 			MaxParallelism: running.Vertices[op.Vertex].MaxParallelism,
 		})
 	}
-	warnings := compat.Check(was, next).DroppedFields()
+	return compat.Check(was, next)
+}
+
+// Losses names the state of a running Go job that an upgrade with consent drops. An edit of SQL has its own report.
+func Losses(running, next *graph.JobGraph) (losses []string) {
+	report := checkDeclared(running, next)
+	if report.Result != "" || report.Count(compat.Refused) > 0 {
+		return nil
+	}
+	for _, s := range report.States {
+		if s.Outcome == compat.Dropped {
+			losses = append(losses, s.String())
+		}
+	}
+	return losses
+}
+
+// Warnings names the states of a running job that lose fields in the next version, or may get other keys, and the
+// topics that change. It goes by what the two declare, and so needs no checkpoint.
+func Warnings(running, next *graph.JobGraph) []string {
+	warnings := checkDeclared(running, next).DroppedFields()
 	for _, c := range lineage.KeyChanges(lineage.Of(running), next) {
 		warnings = append(warnings, keyWarning(c))
 	}
