@@ -265,8 +265,7 @@ func (a *app) stopWithSavepoints(ctx context.Context, client *rest.Client, jobs 
 
 func (a *app) stopWithSavepoint(ctx context.Context, client *rest.Client, id core.JobID, dir string) (string, error) {
 	trigger, err := client.TriggerStop(ctx, id, rest.StopRequest{Target: dir, Format: "CANONICAL"})
-	// REST does not show a job's savepoint directory; only this refusal tells that it has none.
-	if err != nil && dir == "" && strings.Contains(err.Error(), conf.ExecutionCheckpointingSavepointDir.Key) {
+	if dir == "" && lacksSavepointDirectory(err) {
 		if dir, err = location(fallbackSavepoints); err == nil {
 			return a.stopWithSavepoint(ctx, client, id, dir)
 		}

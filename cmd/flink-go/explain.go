@@ -83,7 +83,7 @@ func sayWarnings(a *app, all []rest.Warning) {
 		if w.Last > 0 {
 			when = "; last at " + time.UnixMilli(w.Last).Format(time.DateTime)
 		}
-		a.say("warning: %s%s", printable(w.Text), when)
+		a.say("warning: %s%s", printable(strings.ReplaceAll(w.Text, "\n", "; ")), when)
 	}
 }
 

@@ -33,8 +33,8 @@ func (a *app) jobID(ctx context.Context, args []string, what string) (core.JobID
 	if _, ambiguous := errors.AsType[usageError](err); err == nil || ambiguous {
 		return id, err
 	}
-	return id, usage("Cannot parse JobID from %q. The expected format is [0-9a-fA-F]{32}, e.g. %s.\nLooking it up failed: %v",
-		args[0], "fd72014d4c864993a2e5a9287b4a9c5d", err)
+	return id, usage("Looking up job %q failed: %v\nCannot parse JobID from %[1]q. The expected format is "+
+		"[0-9a-fA-F]{32}, e.g. fd72014d4c864993a2e5a9287b4a9c5d.", args[0], err)
 }
 
 // lookUpJob asks the cluster for a job unless text is a whole ID.

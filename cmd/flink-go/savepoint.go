@@ -99,7 +99,7 @@ func (a *app) savepoint(ctx context.Context, id core.JobID, r rest.SavepointRequ
 	a.say("Triggering savepoint for job %s.", id)
 	trigger, err := client.TriggerSavepoint(ctx, id, r)
 	if err != nil {
-		return failed(err)
+		return failed(withDirectoryHint(err, "savepoint <job> <directory>"))
 	}
 	if detached {
 		a.say("Successfully trigger manual savepoint, triggerId: %s", trigger)

@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/flink-go/flink-go/api/rest"
+	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 )
 
@@ -60,7 +62,7 @@ func (a *app) stop(ctx context.Context, id core.JobID, r rest.StopRequest, detac
 	a.say("%s job \"%s\" with a %s savepoint.", verb, id, r.Format)
 	trigger, err := client.TriggerStop(ctx, id, r)
 	if err != nil {
-		return failed(err)
+		return failed(withDirectoryHint(err, "stop -p <directory> <job>"))
 	}
 	if detached {
 		a.say("Successfully trigger stop-with-savepoint in detached mode, triggerId: %s", trigger)
@@ -74,4 +76,16 @@ func (a *app) stop(ctx context.Context, id core.JobID, r rest.StopRequest, detac
 	}
 	a.say("Savepoint completed. Path: %s", printable(done.Location))
 	return a.outcome(outcome{Job: id, Savepoint: done.Location})
+}
+
+// lacksSavepointDirectory recognizes a refusal. REST does not show in any other way that a job has no such directory.
+func lacksSavepointDirectory(err error) bool {
+	return err != nil && strings.Contains(err.Error(), conf.ExecutionCheckpointingSavepointDir.Key+"] is not set")
+}
+
+func withDirectoryHint(err error, command string) error {
+	if lacksSavepointDirectory(err) {
+		return fmt.Errorf("%w\nName a directory for the savepoint: flink-go %s", err, command)
+	}
+	return err
 }

@@ -205,8 +205,8 @@ func (c *comparison) add(state, kind string, o Outcome, details ...string) {
 // refuseType is for a key or state whose new type cannot hold the stored values.
 func (c *comparison) refuseType(state, kind string, reasons ...string) {
 	if !c.hasSQL {
-		reasons = append(reasons, "keep the old type, or start anew: give the operator another uid, and then allow "+
-			"state that is not restored")
+		reasons = append(reasons, "keep the old type, or lose this operator's state: give it another uid, and then "+
+			"allow state that is not restored (-n)")
 	}
 	c.add(state, kind, Refused, reasons...)
 }

@@ -34,7 +34,7 @@ func CompareAggregates(wasTraits, nowTraits string) Finding {
 	case was.Value != nil && now.Value != nil:
 		values := compare(was.Value, now.Value, "values")
 		if values.Differs { // That may be a correction which is meant only for later records.
-			return doubt(true, "its function "+values.Text+", so its results mix old and new values; "+remedy)
+			return doubt(true, "its function "+values.Text+", so its results would mix old and new values; "+remedy)
 		}
 	}
 	return Finding{}

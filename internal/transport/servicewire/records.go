@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -86,8 +87,17 @@ func withField[T any](cause error, record io.Reader) error {
 // maxPath bounds how often failingPath parses a deeply nested record.
 const maxPath = 8
 
-// failingPath returns the names of at most depth nested fields, which lead to a value that fails by itself.
+// failingPath returns at most depth names of fields and indexes of arrays, which lead to a value that fails by itself.
 func failingPath(object []byte, depth int, fails func(part []byte) bool) []string {
+	var elements []json.RawMessage
+	if depth > 0 && json.Unmarshal(object, &elements) == nil && !fails([]byte("[]")) {
+		failsAlone := func(value []byte) bool { return fails(fmt.Appendf(nil, "[%s]", value)) }
+		for i, element := range elements {
+			if failsAlone(element) {
+				return append([]string{strconv.Itoa(i)}, failingPath(element, depth-1, failsAlone)...)
+			}
+		}
+	}
 	var fields map[string]json.RawMessage
 	if depth == 0 || json.Unmarshal(object, &fields) != nil || fails([]byte("{}")) {
 		return nil

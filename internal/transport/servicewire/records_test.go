@@ -11,6 +11,7 @@ func TestABadRecordNamesItsField(t *testing.T) {
 		N      int
 		At     time.Time
 		Nested struct{ Until time.Time }
+		List   []struct{ N int }
 	}
 	for bad, want := range map[string]string{
 		`{"n":1,"at":1798840800}`:  `record 2: field "at": `,
@@ -22,6 +23,7 @@ func TestABadRecordNamesItsField(t *testing.T) {
 		`{"nested":{"m":{"k":1}}}`: `record 2: field "nested.m": json: unknown field`,
 		`{"at":"2027-01-02"}`:      "RFC 3339",
 		`{"at":1}`:                 "RFC 3339",
+		`{"list":[{},{"m":1}]}`:    `record 2: field "list.1.m": `,
 		`{"at":}`:                  "record 2: invalid character",
 	} {
 		for _, body := range []string{"{}\n" + bad + "{}", "[{} ,\n " + bad + ",{}]"} {
