@@ -47,6 +47,7 @@ func add[T any](env *stream.Env, in *service.Input[T]) *stream.Stream[T] {
 	in.Host = p.Host()
 	records := stream.From(env, in.Source())
 	p.Last().ServeInput(in.Name)
+	p.SetInputCheck(in.Name, in.Check)
 	in.Timestamps = p.Last().TimestampFunction
 	return records
 }

@@ -132,6 +132,43 @@ func TestRecordWithoutATimeIsRefusedUnlessTheProgramSeesItFirst(t *testing.T) {
 	}
 }
 
+// refusing turns the end of a test into a panic with its message.
+type refusing struct{ testing.TB }
+
+func (refusing) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
+
+func TestStreamtestRefusesWhatTheInputDoes(t *testing.T) {
+	never := stream.Timestamps(func(order) time.Time { return time.Time{} })
+	h := streamtest.New(refusing{t}, func(env *stream.Env) {
+		showLast(minutesOf(stream.EventTime(ordersOf(env), never)))
+	})
+	for id, want := range map[string]string{"": "record 1 has no ID", "1": "record 1 has no event time"} {
+		func() {
+			defer func() { wantText(t, recover(), want) }()
+			h.Send("input:orders", order{id, "ann", 1})
+		}()
+	}
+}
+
+func TestEventTimeKeepsItsWatermarkWhenAFilterIsAdded(t *testing.T) {
+	dir := t.TempDir()
+	g := start(t, dir, func(env *stream.Env) {
+		showLast(minutesOf(stream.EventTime(ordersOf(env), byPrice)).UID("minutes"))
+	})
+	orders, _ := openShop(t, g.Client())
+	must(orders.Send(t.Context(), order{"1", "ann", 5}, order{"2", "bob", 70}))
+	wantError(t, g.stop(), job.ErrStopped)
+
+	g = start(t, dir, func(env *stream.Env) {
+		paid := stream.Filter(ordersOf(env), func(o order) bool { return o.Price > 0 })
+		showLast(minutesOf(stream.EventTime(paid, byPrice)).UID("minutes"))
+	})
+	orders, spent := openShop(t, g.Client())
+	closed := must(orders.Send(t.Context(), order{"late", "ann", 7}, order{"3", "cy", 130}))
+	wantSpent(t, spent, "ann", 5, closed)
+	wantSpent(t, spent, "bob", 70, closed)
+}
+
 func TestErrorPolicyTakesATimeThatFitsNoWindow(t *testing.T) {
 	g := start(t, "", func(env *stream.Env) {
 		times := stream.TimestampsMillis(func(o *order) int64 { return int64(o.Price) })

@@ -345,6 +345,7 @@ func (h *Harness) start() {
 	h.t.Helper()
 	o := &h.options
 	env := stream.NewEnv("test", o.settings)
+	h.env = env
 	h.build(env)
 	if o.unchain {
 		env.DisableChaining()

@@ -13,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
+	"github.com/flink-go/flink-go/internal/engine/plan"
 	"github.com/flink-go/flink-go/internal/engine/sources"
 )
 
@@ -25,6 +26,7 @@ type Harness struct {
 	t        testing.TB
 	build    func(env *stream.Env)
 	options  options
+	env      *stream.Env // of the program that runs
 	runner   *runner
 	stop     func()
 	sources  map[string]*graph.StreamNode // by uid
@@ -214,6 +216,12 @@ func (h *Harness) SendAt(uid string, at time.Time, values ...any) {
 func (h *Harness) send(uid string, ts int64, values []any) {
 	h.t.Helper()
 	h.source(uid)
+	check := (*plan.Plan)(h.env).InputCheck(h.sources[uid].InputName)
+	for i := 0; check != nil && i < len(values); i++ {
+		if err := check(values[i]); err != nil {
+			h.t.Fatalf("source %q: a job would refuse this call, because record %d %v", uid, i+1, err)
+		}
+	}
 	h.step(func() { h.put(uid, ts, values) })
 }
 

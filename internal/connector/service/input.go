@@ -2,6 +2,7 @@ package service
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -55,11 +56,8 @@ func (in *Input[T]) decode(body string, timeOf func(T) time.Time) (any, error) {
 	err := operators.Catch(func() (err error) {
 		records, err = servicewire.DecodeRecords[T](strings.NewReader(body), false)
 		for i, record := range records {
-			if in.ID != nil && in.ID(record) == "" {
-				return fmt.Errorf("record %d has no ID", i+1)
-			}
-			if timeOf != nil && timeOf(record).IsZero() { // It would be acknowledged, and then dropped as late.
-				return fmt.Errorf("record %d has no event time: set the field that the job's Timestamps reads", i+1)
+			if err := in.check(record, timeOf); err != nil {
+				return fmt.Errorf("record %d %w", i+1, err)
 			}
 		}
 		return err
@@ -68,6 +66,26 @@ func (in *Input[T]) decode(body string, timeOf func(T) time.Time) (any, error) {
 		err = servicewire.Invalid.Because("%v", err)
 	}
 	return records, err
+}
+
+// Check says why the input would refuse a record, in words that follow "the record". It passes one of another type.
+func (in *Input[T]) Check(record any) error {
+	typed, ok := record.(T)
+	if !ok {
+		return nil
+	}
+	timeOf, _ := in.Timestamps().(func(T) time.Time)
+	return in.check(typed, timeOf)
+}
+
+func (in *Input[T]) check(record T, timeOf func(T) time.Time) error {
+	switch {
+	case in.ID != nil && in.ID(record) == "":
+		return errors.New("has no ID")
+	case timeOf != nil && timeOf(record).IsZero(): // It would be acknowledged, and then dropped as late.
+		return errors.New("has no event time: set the field that the job's Timestamps reads")
+	}
+	return nil
 }
 
 func newQueue(e *endpoint, decode func(string) (any, error)) *queue {

@@ -35,6 +35,7 @@ func (f *Stream) toOperator(sink Sink) *Node {
 // services are the nodes that clients reach, by name.
 type services struct {
 	inputs, views map[*Node]string
+	checks        map[string]func(record any) error // by the name of their input
 	host          any
 	intake        *sources.Intake
 }
@@ -69,6 +70,17 @@ func (n *Node) ServeInput(name string) {
 	n.InputName = name
 	n.serve(&n.plan.services.inputs, "input", name)
 }
+
+// SetInputCheck notes what an input refuses, for tests that replace it.
+func (p *Plan) SetInputCheck(name string, check func(record any) error) {
+	if p.services.checks == nil {
+		p.services.checks = map[string]func(any) error{}
+	}
+	p.services.checks[name] = check
+}
+
+// InputCheck returns the function of SetInputCheck, or nil.
+func (p *Plan) InputCheck(name string) func(record any) error { return p.services.checks[name] }
 
 // TimestampFunction returns the program's function that gives each record of n its event time before any other code
 // sees it, or nil. The program must be complete.
@@ -141,6 +153,24 @@ func (p *Plan) prepareServices() {
 	if len(s.inputs) > 0 {
 		p.keepCheckpoints()
 		p.keepPushedOrder(pushed)
+		p.nameEventTimes()
+	}
+}
+
+// nameEventTimes names each EventTime after its input. With a name of its own, it keeps its watermark in an upgrade
+// that changes the operators between the two.
+func (p *Plan) nameEventTimes() {
+	for _, n := range p.nodes {
+		if n.Verb != eventTimeVerb || n.Named || n.embedded {
+			continue
+		}
+		from := &n.StreamNode
+		for len(from.Inputs) == 1 {
+			from = from.Inputs[0].Source
+		}
+		if from.InputName != "" {
+			n.Name, n.Named = cleanName(eventTimeVerb+" of "+from.InputName, eventTimeVerb), n.UID == ""
+		}
 	}
 }
 
