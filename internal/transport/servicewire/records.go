@@ -57,8 +57,8 @@ func DecodeRecords[T any](body Body, inArray bool) ([]T, error) {
 
 // withTimeFormat adds an example to an error of time.Time, because a sender need not know Go's layouts.
 func withTimeFormat(cause error) error {
-	_, isOfTime := errors.AsType[*time.ParseError](cause)
-	if isOfTime || strings.Contains(cause.Error(), "Time.UnmarshalJSON") {
+	parsing, isOfTime := errors.AsType[*time.ParseError](cause)
+	if isOfTime && parsing.Layout == time.RFC3339 || strings.Contains(cause.Error(), "Time.UnmarshalJSON") {
 		return fmt.Errorf(`%w; write a time as in RFC 3339, such as "2026-05-17T09:30:00Z"`, cause)
 	}
 	return cause

@@ -34,3 +34,10 @@ func TestABadRecordNamesItsField(t *testing.T) {
 		}
 	}
 }
+
+func TestATypeWithItsOwnLayoutGetsNoOther(t *testing.T) {
+	_, cause := time.Parse(time.DateOnly, "yesterday")
+	if err := withTimeFormat(cause); strings.Contains(err.Error(), "RFC 3339") {
+		t.Error(err)
+	}
+}
