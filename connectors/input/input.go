@@ -19,8 +19,8 @@ import (
 // Checkpoints are the only copy of those records. So the job must take periodic ones, keeps the last when it fails or
 // is canceled, and needs job.Resume if it is embedded.
 //
-// If the records go directly to stream.EventTime with stream.Timestamps, the input refuses one whose time is the zero
-// time.Time. It calls the timestamp function for that, concurrently.
+// If the records go to stream.EventTime, directly or through filters that read only the record, the input refuses one
+// that would arrive there with the zero time.Time. It calls those filters and the timestamp function, concurrently.
 //
 // A name has letters, digits, underscores, dots and dashes, and belongs to one job of a cluster. The source's UID is
 // "input:" and the name.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -112,6 +113,10 @@ func TestRecordWithoutATimeIsRefusedUnlessTheProgramSeesItFirst(t *testing.T) {
 	for name, read := range map[string]func(*stream.Env) orders{
 		"From":     func(env *stream.Env) orders { return input.From[order](env, "orders") },
 		"Distinct": ordersOf,
+		"Filters": func(env *stream.Env) orders {
+			named := stream.Filter(ordersOf(env), func(o order) bool { return o.Customer != "" })
+			return stream.FilterRef(named, func(o *order) bool { return o.Price >= 0 })
+		},
 		"Map": func(env *stream.Env) orders {
 			return stream.Map(ordersOf(env), func(o order) order { o.Price = cmp.Or(o.Price, 7); return o })
 		},
@@ -129,6 +134,33 @@ func TestRecordWithoutATimeIsRefusedUnlessTheProgramSeesItFirst(t *testing.T) {
 			}
 			wantSpent(t, spent, "ann", 12, must(in.Send(t.Context(), order{"3", "bob", 70})))
 		})
+	}
+}
+
+func TestRecordThatAFilterDropsNeedsNoTime(t *testing.T) {
+	known := map[int]time.Time{5: time.Unix(5, 0), 70: time.Unix(70, 0)}
+	times := stream.TimestampsMillis(func(o *order) int64 { return known[o.Price].UnixMilli() })
+	g := start(t, "", func(env *stream.Env) {
+		kept := stream.Filter(ordersOf(env), func(o order) bool { return o.Customer[0] != '#' }).OnError(stream.Skip)
+		showLast(minutesOf(stream.EventTime(kept, times)))
+	})
+	in, spent := openShop(t, g.Client())
+	must(in.Send(t.Context(), order{"dropped", "#", 0}, order{"panics", "", 0}, order{"1", "ann", 5}))
+	_, err := in.Send(t.Context(), order{"2", "ann", 0})
+	wantText(t, err, "record 1 has no event time")
+	wantSpent(t, spent, "ann", 5, must(in.Send(t.Context(), order{"3", "bob", 70})))
+}
+
+func TestFilterWithAnEffectSeesEachRecordOnce(t *testing.T) {
+	var calls atomic.Int64
+	g := start(t, "", func(env *stream.Env) {
+		counted := stream.Filter(ordersOf(env), func(order) bool { calls.Add(1); return true })
+		showLast(minutesOf(stream.EventTime(counted, byPrice)))
+	})
+	in, spent := openShop(t, g.Client())
+	wantSpent(t, spent, "ann", 5, must(in.Send(t.Context(), order{"1", "ann", 5}, order{"2", "bob", 70})))
+	if calls.Load() != 2 {
+		t.Errorf("%d calls for 2 records", calls.Load())
 	}
 }
 

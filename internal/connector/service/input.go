@@ -24,7 +24,7 @@ type Input[T any] struct {
 	// Remembers is how long the operator after the source drops a repeated ID.
 	Remembers time.Duration
 	// Timestamps is plan.Node.TimestampFunction of the stream that the program gets.
-	Timestamps func() any
+	Timestamps func() (function any, filters []any)
 }
 
 // Source returns the source, which has one subtask so that the records of a call keep their order.
@@ -35,8 +35,8 @@ func (in *Input[T]) Source() stream.Source[T] {
 		if err := checkPosition(ctx, name); err != nil {
 			return nil, err
 		}
-		timeOf, _ := in.Timestamps().(func(T) time.Time)
-		decode := func(body string) (any, error) { return in.decode(body, timeOf) }
+		check := in.checker()
+		decode := func(body string) (any, error) { return decodeChecked(body, check) }
 		q := newQueue(newEndpoint(function.Operator(ctx)), decode)
 		if err := q.open(in.Host, name, servicewire.Description{Value: shape, Remembers: in.Remembers}, q); err != nil {
 			_ = q.Close() // It cannot fail.
@@ -50,13 +50,13 @@ func (in *Input[T]) Source() stream.Source[T] {
 	}
 }
 
-// decode runs outside the task, so that a bad record fails its call and not the job. timeOf may be nil.
-func (in *Input[T]) decode(body string, timeOf func(T) time.Time) (any, error) {
+// decodeChecked runs outside the task, so that a bad record fails its call and not the job.
+func decodeChecked[T any](body string, check func(T) error) (any, error) {
 	var records []T
 	err := operators.Catch(func() (err error) {
 		records, err = servicewire.DecodeRecords[T](strings.NewReader(body), false)
 		for i, record := range records {
-			if err := in.check(record, timeOf); err != nil {
+			if err := check(record); err != nil {
 				return fmt.Errorf("record %d %w", i+1, err)
 			}
 		}
@@ -74,18 +74,48 @@ func (in *Input[T]) Check(record any) error {
 	if !ok {
 		return nil
 	}
-	timeOf, _ := in.Timestamps().(func(T) time.Time)
-	return in.check(typed, timeOf)
+	return in.checker()(typed)
 }
 
-func (in *Input[T]) check(record T, timeOf func(T) time.Time) error {
-	switch {
-	case in.ID != nil && in.ID(record) == "":
-		return errors.New("has no ID")
-	case timeOf != nil && timeOf(record).IsZero(): // It would be acknowledged, and then dropped as late.
-		return errors.New("has no event time: set the field that the job's Timestamps reads")
+func (in *Input[T]) checker() func(T) error {
+	timestamps, filters := in.Timestamps()
+	return func(record T) error {
+		switch {
+		case in.ID != nil && in.ID(record) == "":
+			return errors.New("has no ID")
+		case passes(record, filters) && lacksTime(record, timestamps): // It would be acknowledged, and dropped as late.
+			return errors.New("has no event time: set the field that the job's Timestamps reads")
+		}
+		return nil
 	}
-	return nil
+}
+
+func passes[T any](record T, filters []any) bool {
+	defer func() { _ = recover() }() // The filter's error policy decides about a record that makes it panic.
+	for _, filter := range filters {
+		keeps, _ := apply[bool](filter, record)
+		if !keeps {
+			return false
+		}
+	}
+	return true
+}
+
+func lacksTime[T any](record T, timestamps any) bool {
+	at, isTime := apply[time.Time](timestamps, record)
+	millis, _ := apply[int64](timestamps, record)
+	return isTime && at.IsZero() || time.UnixMilli(millis).IsZero()
+}
+
+// apply calls a function that takes a record, or a pointer to it, and returns an R. It reports false for any other.
+func apply[R, T any](function any, record T) (result R, ok bool) {
+	switch f := function.(type) {
+	case func(T) R:
+		return f(record), true
+	case func(*T) R:
+		return f(new(record)), true
+	}
+	return result, false
 }
 
 func newQueue(e *endpoint, decode func(string) (any, error)) *queue {

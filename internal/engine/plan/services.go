@@ -2,12 +2,14 @@ package plan
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/engine/sources"
+	"github.com/flink-go/flink-go/internal/sys/funccode"
 )
 
 // This file has what a job needs so that its pushed inputs and its views keep their promises; see
@@ -82,22 +84,40 @@ func (p *Plan) SetInputCheck(name string, check func(record any) error) {
 // InputCheck returns the function of SetInputCheck, or nil.
 func (p *Plan) InputCheck(name string) func(record any) error { return p.services.checks[name] }
 
-// TimestampFunction returns the program's function that gives each record of n its event time before any other code
-// sees it, or nil. The program must be complete.
-func (n *Node) TimestampFunction() any {
-	if n.strategy != nil {
-		return n.strategy.Function
+// TimestampFunction returns the program's function that gives the records of n their event time, and the functions of
+// the filters before it, which have no effects. It returns nil if any other code sees the records first. The program
+// must be complete.
+func (n *Node) TimestampFunction() (timestamps any, filters []any) {
+	for n.strategy == nil {
+		n = n.onlyReader()
+		switch {
+		case n != nil && n.Verb == eventTimeVerb:
+		case n != nil && n.Verb == "Filter" && len(n.calls) == 1 && readsOnlyItsRecord(n.calls[0]):
+			filters = append(filters, n.calls[0])
+		default:
+			return nil, nil
+		}
 	}
+	return n.strategy.Function, filters
+}
+
+func readsOnlyItsRecord(function any) bool {
+	effects := funccode.EffectsOf(reflect.ValueOf(function), true)
+	return effects.OnlyComputes && !effects.UsesVariables
+}
+
+// onlyReader returns nil unless exactly one operator reads n.
+func (n *Node) onlyReader() *Node {
 	var readers []*Node
 	for _, other := range n.plan.nodes {
 		if slices.ContainsFunc(other.Inputs, func(e graph.StreamEdge) bool { return e.Source.Index == n.Index }) {
 			readers = append(readers, other)
 		}
 	}
-	if len(readers) != 1 || readers[0].Verb != eventTimeVerb {
+	if len(readers) != 1 {
 		return nil
 	}
-	return readers[0].strategy.Function
+	return readers[0]
 }
 
 // ServeView says that clients read the state of a sink.
