@@ -57,7 +57,7 @@ type Effects struct {
 
 // EffectsOf reads a function. hasMethods says that package fmt could call methods of its arguments.
 func EffectsOf(f reflect.Value, hasMethods bool) Effects {
-	e := Effects{UsesVariables: captures(f.Interface())}
+	e := Effects{UsesVariables: captures(f.Interface()) && readsClosure(textAt(f, f.Pointer()))}
 	verdicts, localZone := map[uintptr]bool{}, reflect.ValueOf(&time.Local).Pointer()
 	var visit func(address uintptr) bool
 	visit = func(address uintptr) bool {

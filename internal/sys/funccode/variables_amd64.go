@@ -2,6 +2,7 @@ package funccode
 
 import (
 	"maps"
+	"slices"
 	"strings"
 
 	"golang.org/x/arch/x86/x86asm"
@@ -74,4 +75,34 @@ func writesVariable(text []byte, pc uintptr, own string, isClosure bool) bool {
 func isOnStack(arg x86asm.Arg) bool {
 	m, _ := arg.(x86asm.Mem)
 	return m.Base == x86asm.RSP
+}
+
+// readsClosure reports whether a function may read what it captures, to which RDX points at its start. Each literal in
+// a generic function captures the type arguments, even if it does not need them.
+func readsClosure(text []byte) bool {
+	isClosure := func(arg x86asm.Arg) bool {
+		m, _ := arg.(x86asm.Mem)
+		return arg == x86asm.RDX || m.Base == x86asm.RDX || m.Index == x86asm.RDX
+	}
+	seen := map[int]bool{}
+	var readsFrom func(at int) bool
+	readsFrom = func(at int) bool {
+		if seen[at] || at < 0 || at >= len(text) {
+			return !seen[at]
+		}
+		seen[at] = true
+		in, err := x86asm.Decode(text[at:], 64)
+		distance, isDirect := in.Args[0].(x86asm.Rel)
+		to, next := in.Args[0], at+in.Len
+		switch {
+		case err != nil, in.Op == 0, slices.ContainsFunc(in.Args[1:], isClosure):
+			return true
+		case in.Op == x86asm.RET, (in.Op == x86asm.MOV || in.Op == x86asm.LEA) && (to == x86asm.RDX || to == x86asm.EDX):
+			return false
+		case in.Op == x86asm.JMP:
+			return !isDirect || readsFrom(next+int(distance))
+		}
+		return isClosure(to) || isDirect && in.Op != x86asm.CALL && readsFrom(next+int(distance)) || readsFrom(next)
+	}
+	return readsFrom(0)
 }

@@ -48,3 +48,38 @@ func TestWritesVariable(t *testing.T) {
 		}
 	}
 }
+
+type keyed[V any] struct {
+	key string
+	_   V
+}
+
+//go:noinline
+func genericKeys[V any](prefix string, n int) map[bool][]func(keyed[V]) string {
+	return map[bool][]func(keyed[V]) string{
+		false: {
+			func(k keyed[V]) string { return k.key },
+			func(k keyed[V]) string { return "shop/" + k.key[1:] },
+		},
+		true: {
+			func(k keyed[V]) string { return prefix + k.key },
+			func(k keyed[V]) string { return k.key[n:] },
+			func(k keyed[V]) string {
+				if k.key != "" {
+					return k.key + "/"
+				}
+				return prefix
+			},
+		},
+	}
+}
+
+func TestTypeArgumentsAreNoVariables(t *testing.T) {
+	for want, functions := range genericKeys[int]("a", 1) {
+		for i, f := range functions {
+			if EffectsOf(reflect.ValueOf(f), false).UsesVariables != want {
+				t.Errorf("function %d: UsesVariables is not %t", i, want)
+			}
+		}
+	}
+}
