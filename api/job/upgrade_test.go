@@ -56,10 +56,11 @@ func sumsOfOpenWindows[K comparable, V int64 | float64](s *stream.Stream[uint64]
 func TestChangedTypeOfManyWindowsIsRefusedOnceWithARemedy(t *testing.T) {
 	retained(t, sumsOfOpenWindows[string, int64])
 	for reason, changed := range map[string]func(*stream.Stream[uint64]){
-		"key was": sumsOfOpenWindows[int64, int64], "cannot become": sumsOfOpenWindows[string, float64],
+		"key was": sumsOfOpenWindows[int64, int64],
+		`operator "sums": refused: int64 cannot become float64`: sumsOfOpenWindows[string, float64],
 	} {
 		err := readNumbers(t, 1, changed)
-		if err == nil || strings.Count(err.Error(), reason) != 1 || !strings.Contains(err.Error(), "another uid") {
+		if err == nil || strings.Count(err.Error(), reason) != 1 || strings.Count(err.Error(), "another uid") != 1 {
 			t.Errorf("got %v, want %q once, and a remedy", err, reason)
 		}
 	}

@@ -387,6 +387,9 @@ func (c *comparison) section(was, now *stateGroup) {
 		i := slices.IndexFunc(now.states, func(n keyed.State) bool { return n.Name == s.Name || now.pattern() })
 		if i >= 0 {
 			now.refused = c.state(&s, &now.states[i])
+			if now.refused && now.pattern() { // The program does not know the names of its windows' slices.
+				c.report.States[len(c.report.States)-1].Name = ""
+			}
 		} else if !strings.HasPrefix(s.Name, backend.OptionalPrefix) {
 			c.add(s.Name, string(s.Kind), Dropped)
 		}
@@ -422,6 +425,9 @@ func texts(changes []codec.Change) []string {
 	list := make([]string, len(changes))
 	for i, c := range changes {
 		list[i] = c.String()
+		if strings.Contains(c.What+":", " cannot become "+c.Path+":") { // The path of a whole value is its new type.
+			list[i] = c.What
+		}
 	}
 	return list
 }
