@@ -35,11 +35,19 @@ func (a *app) warnOfMisplacedFlags(c *cobra.Command, args []string) {
 			return
 		}
 		name, _, _ := strings.Cut(arg, "=")
-		if args[1] != "--" && strings.HasPrefix(name, "--") && c.Flags().Lookup(name[2:]) != nil {
+		if args[1] != "--" && isOptionOf(c, name) {
 			a.warnOnce(fmt.Sprintf("%s goes to the program: put it before the program if it is for flink-go, "+
 				"and otherwise write -- directly after the program", name))
 		}
 	}
+}
+
+// isOptionOf leaves out -p and -h, which many programs define with the same meaning.
+func isOptionOf(c *cobra.Command, name string) bool {
+	if len(name) == 2 && name[0] == '-' {
+		return name != "-p" && name != "-h" && c.Flags().ShorthandLookup(name[1:]) != nil
+	}
+	return strings.HasPrefix(name, "--") && c.Flags().Lookup(name[2:]) != nil
 }
 
 // warnOfLostFlags is for an upgrade whose arguments replace those of the job. It shows no values, which may be secret.
