@@ -113,6 +113,11 @@ func TestRecordWithoutATimeIsRefusedUnlessTheProgramSeesItFirst(t *testing.T) {
 	for name, read := range map[string]func(*stream.Env) orders{
 		"From":     func(env *stream.Env) orders { return input.From[order](env, "orders") },
 		"Distinct": ordersOf,
+		"second reader": func(env *stream.Env) orders {
+			all := ordersOf(env)
+			stream.Discard(all)
+			return all
+		},
 		"Filters": func(env *stream.Env) orders {
 			named := stream.Filter(ordersOf(env), func(o order) bool { return o.Customer != "" })
 			return stream.FilterRef(named, func(o *order) bool { return o.Price >= 0 })
@@ -149,6 +154,20 @@ func TestRecordThatAFilterDropsNeedsNoTime(t *testing.T) {
 	_, err := in.Send(t.Context(), order{"2", "ann", 0})
 	wantText(t, err, "record 1 has no event time")
 	wantSpent(t, spent, "ann", 5, must(in.Send(t.Context(), order{"3", "bob", 70})))
+}
+
+func TestMissingTimeThatTheInputAcceptsIsReported(t *testing.T) {
+	for want, missing := range map[string]time.Time{"Unix time 0": time.Unix(0, 0), "directly after the input": {}} {
+		g := start(t, t.TempDir(), func(env *stream.Env) {
+			mapped := stream.Map(ordersOf(env), func(o order) order { return o })
+			showLast(minutesOf(stream.EventTime(mapped, stream.Timestamps(func(order) time.Time { return missing }))))
+		})
+		in, _ := openShop(t, g.Client())
+		must(in.Send(t.Context(), order{"1", "ann", 5}))
+		wantError(t, g.stop(), job.ErrStopped)
+		wantText(t, &g.log, want)
+		wantText(t, &g.log, "its corrected copy needs a new ID")
+	}
 }
 
 func TestFilterWithAnEffectSeesEachRecordOnce(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/engine/function"
 	"github.com/flink-go/flink-go/internal/engine/operators"
+	"github.com/flink-go/flink-go/internal/engine/plan"
 	"github.com/flink-go/flink-go/internal/sys/memory"
 	"github.com/flink-go/flink-go/internal/transport/servicewire"
 )
@@ -23,8 +24,8 @@ type Input[T any] struct {
 	ID   func(T) string // nil if records have none
 	// Remembers is how long the operator after the source drops a repeated ID.
 	Remembers time.Duration
-	// Timestamps is plan.Node.TimestampFunction of the stream that the program gets.
-	Timestamps func() (function any, filters []any)
+	// Timestamps is plan.Node.TimestampPaths of the stream that the program gets.
+	Timestamps func() []plan.TimestampPath
 }
 
 // Source returns the source, which has one subtask so that the records of a call keep their order.
@@ -78,13 +79,15 @@ func (in *Input[T]) Check(record any) error {
 }
 
 func (in *Input[T]) checker() func(T) error {
-	timestamps, filters := in.Timestamps()
+	paths := in.Timestamps()
 	return func(record T) error {
-		switch {
-		case in.ID != nil && in.ID(record) == "":
+		if in.ID != nil && in.ID(record) == "" {
 			return errors.New("has no ID")
-		case passes(record, filters) && lacksTime(record, timestamps): // It would be acknowledged, and dropped as late.
-			return errors.New("has no event time: set the field that the job's Timestamps reads")
+		}
+		for _, path := range paths { // Such a record would be acknowledged, and then dropped as late.
+			if passes(record, path.Filters) && lacksTime(record, path.Timestamps) {
+				return errors.New("has no event time: set the field that the job's Timestamps reads")
+			}
 		}
 		return nil
 	}

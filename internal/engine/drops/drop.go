@@ -30,7 +30,8 @@ const (
 // dropTexts has, for each reason, a phrase with a count and a plural ending, and the likely cause.
 var dropTexts = map[Reason]struct{ what, cause string }{
 	Late: {"dropped %d late record%s", "the input is more out of order than the watermark strategy allows, " +
-		"one timestamp was far ahead, or an idle split resumed: see OutOfOrder, MaxAhead and Idle, or WATERMARK in SQL"},
+		"a timestamp was missing or far ahead, or an idle split resumed: see OutOfOrder, MaxAhead and Idle, or " +
+		"WATERMARK in SQL"},
 	LateFuture: {"dropped %d late record%s", "a record with a timestamp in the future advanced the watermark: " +
 		"correct the timestamps or set MaxAhead in the watermark strategy; in SQL, compute the WATERMARK from " +
 		"LEAST(time_column, CURRENT_TIMESTAMP)"},

@@ -84,40 +84,34 @@ func (p *Plan) SetInputCheck(name string, check func(record any) error) {
 // InputCheck returns the function of SetInputCheck, or nil.
 func (p *Plan) InputCheck(name string) func(record any) error { return p.services.checks[name] }
 
-// TimestampFunction returns the program's function that gives the records of n their event time, and the functions of
-// the filters before it, which have no effects. It returns nil if any other code sees the records first. The program
-// must be complete.
-func (n *Node) TimestampFunction() (timestamps any, filters []any) {
-	for n.strategy == nil {
-		n = n.onlyReader()
+// TimestampPath is a way on which records reach an EventTime unchanged. Its fields are functions of the program.
+type TimestampPath struct {
+	Filters    []any // They have no effects, so they may be called again.
+	Timestamps any
+}
+
+// TimestampPaths returns those of the records of n. The program must be complete.
+func (n *Node) TimestampPaths() (paths []TimestampPath) {
+	if n.strategy != nil {
+		return []TimestampPath{{Timestamps: n.strategy.Function}}
+	}
+	for _, next := range n.plan.nodes {
 		switch {
-		case n != nil && n.Verb == eventTimeVerb:
-		case n != nil && n.Verb == "Filter" && len(n.calls) == 1 && readsOnlyItsRecord(n.calls[0]):
-			filters = append(filters, n.calls[0])
-		default:
-			return nil, nil
+		case !slices.ContainsFunc(next.Inputs, func(e graph.StreamEdge) bool { return e.Source.Index == n.Index }):
+		case next.Verb == eventTimeVerb:
+			paths = append(paths, next.TimestampPaths()...)
+		case next.Verb == "Filter" && len(next.calls) == 1 && readsOnlyItsRecord(next.calls[0]):
+			for _, path := range next.TimestampPaths() {
+				paths = append(paths, TimestampPath{slices.Concat(next.calls, path.Filters), path.Timestamps})
+			}
 		}
 	}
-	return n.strategy.Function, filters
+	return paths
 }
 
 func readsOnlyItsRecord(function any) bool {
 	effects := funccode.EffectsOf(reflect.ValueOf(function), true)
 	return effects.OnlyComputes && !effects.UsesVariables
-}
-
-// onlyReader returns nil unless exactly one operator reads n.
-func (n *Node) onlyReader() *Node {
-	var readers []*Node
-	for _, other := range n.plan.nodes {
-		if slices.ContainsFunc(other.Inputs, func(e graph.StreamEdge) bool { return e.Source.Index == n.Index }) {
-			readers = append(readers, other)
-		}
-	}
-	if len(readers) != 1 {
-		return nil
-	}
-	return readers[0]
 }
 
 // ServeView says that clients read the state of a sink.

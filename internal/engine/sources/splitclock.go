@@ -66,15 +66,29 @@ func (c *SplitClock) note(ts int64) (onTime bool) {
 // zeroTime is the zero time.Time in milliseconds.
 const zeroTime = -62_135_596_800_000
 
+func missingTimeWarning(ts int64, pushed bool) string {
+	const (
+		yearOne = "a record has the zero time.Time as its event time, so it is late or in a window of the year 1: "
+		resend  = "; with input.Distinct, its corrected copy needs a new ID"
+	)
+	switch {
+	case ts == 0:
+		return "a record has the Unix time 0 as its event time, so it is late or in a window of 1970: if its field " +
+			"was missing, let Timestamps return the zero time.Time for it, which the input refuses" + resend
+	case pushed:
+		return yearOne + "call EventTime directly after the input, which then refuses such a record" + resend
+	}
+	return yearOne + "check that its field is set and decoded, or filter such records before EventTime"
+}
+
 // Observe notes a record of the current split, before the record is emitted.
 func (e *Clock) Observe(ts int64) {
 	if ts == noTimestamp {
 		e.host.Fail(e.strategy.untimed())
 	}
-	if ts == zeroTime && !e.sawZeroTime {
+	if (ts == zeroTime || ts == 0 && e.strategy.Pushed) && !e.sawZeroTime {
 		e.sawZeroTime = true
-		e.host.log().Warn("a record has the zero time.Time as its event time, so it is late or in a window of the " +
-			"year 1: check that its field is set and decoded, or filter such records before EventTime")
+		e.host.log().Warn(missingTimeWarning(ts, e.strategy.Pushed))
 	}
 	c := e.Current
 	if !e.heard {
