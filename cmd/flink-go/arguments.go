@@ -44,6 +44,9 @@ func (a *app) warnOfMisplacedFlags(c *cobra.Command, args []string) {
 
 // isOptionOf leaves out -p and -h, which many programs define with the same meaning.
 func isOptionOf(c *cobra.Command, name string) bool {
+	if strings.HasPrefix(name, "-D") && strings.Contains(name, ".") { // This is -Dkey=value.
+		name = "-D"
+	}
 	if len(name) == 2 && name[0] == '-' {
 		return name != "-p" && name != "-h" && c.Flags().ShorthandLookup(name[1:]) != nil
 	}

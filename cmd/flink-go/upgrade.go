@@ -131,6 +131,10 @@ func newRollback(a *app) *cobra.Command {
 				return fmt.Errorf("%w\nIf the state does not fit, compute it again with the old script: "+
 					"flink-go upgrade --refill %s <old.sql>", withoutEcho(err), id)
 			}
+			if err != nil && strings.Contains(err.Error(), "keep the old type, or") {
+				return fmt.Errorf("%w\nThe last upgrade has converted the stored values. Give the earlier program the "+
+					"current type, and then: flink-go upgrade %s <program>", withoutEcho(err), id)
+			}
 			return withoutEcho(err)
 		},
 	}
