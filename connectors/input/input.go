@@ -5,6 +5,7 @@
 package input
 
 import (
+	"sync"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
@@ -37,7 +38,7 @@ func Distinct[T any](env *stream.Env, name string, id func(T) string, remember t
 	}
 	in := &service.Input[T]{Name: name, ID: id, Remembers: remember}
 	records := stream.Distinct(stream.KeyBy(add(env, in), id), state.TTL(remember))
-	in.Timestamps = (*plan.Plan)(env).Last().TimestampPaths
+	in.Timestamps = sync.OnceValue((*plan.Plan)(env).Last().TimestampPaths)
 	// More subtasks would change the order of the records in a call.
 	return records.Parallelism(1).UID("input:" + name + ":ids")
 }
@@ -48,6 +49,6 @@ func add[T any](env *stream.Env, in *service.Input[T]) *stream.Stream[T] {
 	records := stream.From(env, in.Source())
 	p.Last().ServeInput(in.Name)
 	p.SetInputCheck(in.Name, in.Check)
-	in.Timestamps = p.Last().TimestampPaths
+	in.Timestamps = sync.OnceValue(p.Last().TimestampPaths)
 	return records
 }
