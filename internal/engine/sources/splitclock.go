@@ -74,7 +74,8 @@ func missingTimeWarning(ts int64, pushed bool) string {
 	switch {
 	case ts == 0:
 		return "a record has the Unix time 0 as its event time, so it is late or in a window of 1970: if its field " +
-			"was missing, let Timestamps return the zero time.Time for it, which the input refuses" + resend
+			"was missing, let Timestamps return the zero time.Time for it, and call EventTime directly after the " +
+			"input, which then refuses such a record" + resend
 	case pushed:
 		return yearOne + "call EventTime directly after the input, which then refuses such a record" + resend
 	}
