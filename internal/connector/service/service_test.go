@@ -219,4 +219,4 @@ func TestRequestNeedsAValidTicket(t *testing.T) {
 	}
 }
 
-func decodeNumbers(body string) (any, error) { return new(Input[int]).decode(body, nil) }
+func decodeNumbers(body string) (any, error) { return decodeChecked(body, func(int) error { return nil }) }
