@@ -45,6 +45,8 @@ type Claim struct {
 	Move    *Moving
 	// RollsOut says that a rollout waits for the job to leave the outdated TaskManagers.
 	RollsOut bool
+	// AwaitsRefill says that a refill is about to begin, which needs the free slots.
+	AwaitsRefill bool
 
 	tooFew int // it has just failed with so many slots
 }
@@ -197,6 +199,7 @@ func (a *Adapter) Moved(now time.Time, job core.JobID, failure error) {
 	case j == nil:
 	case failure == nil:
 		j.failures, j.failure, j.left = 0, nil, true
+		j.steady = time.Time{} // The cooldown begins again, even if no decision fell into the move.
 	default:
 		j.failure, j.retryAt = failure, now.Add(retry.Delay(time.Second, flapMemory, j.failures))
 		j.failures++
@@ -289,6 +292,8 @@ func (d *round) decide(c *Claim, j *adaptation, share int) Decision {
 		return d.leaveBlocked(c, j, slotsNow)
 	case h.Leaving > 0:
 		return d.leave(c, j, slotsNow)
+	case slotsNow > c.Has && c.AwaitsRefill:
+		return Decision{Reason: "it leaves the free slots to its refill"}
 	case slotsNow > c.Has:
 		return d.grow(c, j, slotsNow)
 	case c.fit(share) > 0 && c.fit(share) < c.Has:

@@ -89,6 +89,8 @@ func (c *adaptiveCluster) event(t *testing.T, words []string) {
 		c.adapter.Crashed(c.now, c.jobs[at].Job)
 	case "last-try":
 		c.jobs[at].LastTry = true
+	case "awaits-refill": // NAME yes|no
+		c.jobs[at].AwaitsRefill = words[2] == "yes"
 	case "stranded":
 		c.jobs[at].Stranded = c.now
 	case "fits-from": // NAME SLOTS
@@ -280,5 +282,19 @@ func TestJobLeavesADrainingTaskManagerOnce(t *testing.T) {
 	got = append(got, decide(2, 1), decide(2, 1), decide(1, 2)) // At last, another TaskManager is drained.
 	if want := []Action{Move, Stay, Stay, Move}; !slices.Equal(got, want) {
 		t.Errorf("actions %v, want %v", got, want)
+	}
+}
+
+func TestCooldownFollowsAMoveBetweenTwoDecisions(t *testing.T) {
+	c := &adaptiveCluster{start: time.Unix(0, 0), now: time.Unix(0, 0), slots: 2}
+	for _, event := range []string{"submit a reactive 1 2", "add 2", "wait 600"} {
+		c.event(t, strings.Fields(event))
+	}
+	j := c.jobs[0]
+	j.Has, j.held = 2, 2
+	c.adapter.Moved(c.now, j.Job, nil)
+	due := c.settle()
+	if j.Has != 2 || !due.Equal(c.now.Add(j.Cooldown)) {
+		t.Errorf("the job has %d slots, and the next decision is due in %s", j.Has, due.Sub(c.now))
 	}
 }

@@ -46,6 +46,7 @@ type jobAdaptation struct {
 	decision  scheduler.Decision
 
 	rollsOut, rolledOut bool // see DrainOutdated
+	refillRequests      int  // see stopGrowth
 
 	of         *graph.JobGraph // from which the rest was derived
 	adaptivity scheduler.Adaptivity
@@ -166,7 +167,7 @@ func (d *Dispatcher) claimOf(r *jobManagerRunner) scheduler.Claim {
 	}
 	j := d.adaptationOf(r, job)
 	c.Adaptivity, c.Bounds = j.adaptivity, j.bounds
-	c.RollsOut = j.rollsOut && !j.rolledOut
+	c.RollsOut, c.AwaitsRefill = j.rollsOut && !j.rolledOut, j.refillRequests > 0
 	return c
 }
 

@@ -18,11 +18,21 @@ func (d *Dispatcher) roomBeside(r *jobManagerRunner) int {
 	return d.adaptation.cluster.Free + r.adaptation.decision.Spare
 }
 
+// stopGrowth keeps a job from growing into the room for its refill, until resume is called.
+func (d *Dispatcher) stopGrowth(r *jobManagerRunner) (resume func()) {
+	d.endpoint.Run(func() { r.adaptation.refillRequests++ })
+	return func() {
+		d.endpoint.Run(func() {
+			r.adaptation.refillRequests--
+			d.adaptSoon()
+		})
+	}
+}
+
 // makeRoomForRefill shrinks an adaptive job to half of the slots that it could have, unless the refill to the next graph
 // fits beside it anyway. If that fails, the refill itself tells that slots are missing.
-func (d *Dispatcher) makeRoomForRefill(ctx context.Context, id []byte, next *graph.JobGraph) error {
-	r, _, err := d.find(ctx, opUpgrade, id)
-	if err != nil || r == nil {
+func (d *Dispatcher) makeRoomForRefill(ctx context.Context, r *jobManagerRunner, next *graph.JobGraph) error {
+	if err := d.awaitOwnMove(ctx, opUpgrade, r); err != nil { // It may be a growth that takes the room.
 		return err
 	}
 	var half int

@@ -105,7 +105,12 @@ func (d *Dispatcher) UpgradeJob(ctx context.Context, in *pb.UpgradeJobRequest) (
 		}
 		refill := sqljob.RefillOf(&job.Program)
 		if refill != nil {
-			if err := d.makeRoomForRefill(ctx, in.GetJobId(), job); err != nil {
+			r, _, err := d.find(ctx, opUpgrade, in.GetJobId())
+			if r != nil {
+				defer d.stopGrowth(r)()
+				err = d.makeRoomForRefill(ctx, r, job)
+			}
+			if err != nil {
 				return nil, err
 			}
 		}
