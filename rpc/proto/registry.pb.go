@@ -2169,10 +2169,13 @@ type CheckpointPointers struct {
 	Run        []byte   `protobuf:"bytes,6,opt,name=run,proto3" json:"run,omitempty"`
 	Savepoints []string `protobuf:"bytes,7,rep,name=savepoints,proto3" json:"savepoints,omitempty"` // folders of pending savepoints, which are deleted if they do not complete
 	// Checkpoint counts, for display.
-	NumCompleted  int64           `protobuf:"varint,8,opt,name=num_completed,json=numCompleted,proto3" json:"num_completed,omitempty"`
-	NumFailed     int64           `protobuf:"varint,9,opt,name=num_failed,json=numFailed,proto3" json:"num_failed,omitempty"`
-	NumRestored   int64           `protobuf:"varint,10,opt,name=num_restored,json=numRestored,proto3" json:"num_restored,omitempty"`
-	Commits       []*VertexCommit `protobuf:"bytes,12,rep,name=commits,proto3" json:"commits,omitempty"` // pending commits of a staged batch job whose tasks have all finished
+	NumCompleted int64           `protobuf:"varint,8,opt,name=num_completed,json=numCompleted,proto3" json:"num_completed,omitempty"`
+	NumFailed    int64           `protobuf:"varint,9,opt,name=num_failed,json=numFailed,proto3" json:"num_failed,omitempty"`
+	NumRestored  int64           `protobuf:"varint,10,opt,name=num_restored,json=numRestored,proto3" json:"num_restored,omitempty"`
+	Commits      []*VertexCommit `protobuf:"bytes,12,rep,name=commits,proto3" json:"commits,omitempty"` // pending commits of a staged batch job whose tasks have all finished
+	// What the job has claimed outside its folder, no longer needs, and may not have deleted yet.
+	Obsolete      []*CheckpointPointer `protobuf:"bytes,13,rep,name=obsolete,proto3" json:"obsolete,omitempty"`
+	ObsoleteFiles []string             `protobuf:"bytes,14,rep,name=obsolete_files,json=obsoleteFiles,proto3" json:"obsolete_files,omitempty"` // URLs of shared files
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2287,6 +2290,20 @@ func (x *CheckpointPointers) GetNumRestored() int64 {
 func (x *CheckpointPointers) GetCommits() []*VertexCommit {
 	if x != nil {
 		return x.Commits
+	}
+	return nil
+}
+
+func (x *CheckpointPointers) GetObsolete() []*CheckpointPointer {
+	if x != nil {
+		return x.Obsolete
+	}
+	return nil
+}
+
+func (x *CheckpointPointers) GetObsoleteFiles() []string {
+	if x != nil {
+		return x.ObsoleteFiles
 	}
 	return nil
 }
@@ -2978,7 +2995,7 @@ const file_rpc_proto_registry_proto_rawDesc = "" +
 	"\fsince_millis\x18\x04 \x01(\x03R\vsinceMillis\x12\x1d\n" +
 	"\n" +
 	"trigger_id\x18\x05 \x01(\tR\ttriggerId\x12\x1b\n" +
-	"\tjob_graph\x18\x06 \x01(\fR\bjobGraph\"\xd0\x03\n" +
+	"\tjob_graph\x18\x06 \x01(\fR\bjobGraph\"\xb2\x04\n" +
 	"\x12CheckpointPointers\x12;\n" +
 	"\tcompleted\x18\x01 \x03(\v2\x1d.flinkgo.v1.CheckpointPointerR\tcompleted\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x03R\x04next\x128\n" +
@@ -2995,7 +3012,9 @@ const file_rpc_proto_registry_proto_rawDesc = "" +
 	"num_failed\x18\t \x01(\x03R\tnumFailed\x12!\n" +
 	"\fnum_restored\x18\n" +
 	" \x01(\x03R\vnumRestored\x122\n" +
-	"\acommits\x18\f \x03(\v2\x18.flinkgo.v1.VertexCommitR\acommits\"J\n" +
+	"\acommits\x18\f \x03(\v2\x18.flinkgo.v1.VertexCommitR\acommits\x129\n" +
+	"\bobsolete\x18\r \x03(\v2\x1d.flinkgo.v1.CheckpointPointerR\bobsolete\x12%\n" +
+	"\x0eobsolete_files\x18\x0e \x03(\tR\robsoleteFiles\"J\n" +
 	"\fVertexCommit\x12\x16\n" +
 	"\x06vertex\x18\x01 \x01(\fR\x06vertex\x12\"\n" +
 	"\ftransactions\x18\x02 \x03(\fR\ftransactions\"T\n" +
@@ -3149,29 +3168,30 @@ var file_rpc_proto_registry_proto_depIdxs = []int32{
 	35, // 30: flinkgo.v1.CheckpointPointers.finished:type_name -> flinkgo.v1.FinishedSubtasks
 	32, // 31: flinkgo.v1.CheckpointPointers.attempts:type_name -> flinkgo.v1.VertexAttempts
 	31, // 32: flinkgo.v1.CheckpointPointers.commits:type_name -> flinkgo.v1.VertexCommit
-	33, // 33: flinkgo.v1.VertexAttempts.runs:type_name -> flinkgo.v1.AttemptRun
-	40, // 34: flinkgo.v1.RegisteredOperation.outcome:type_name -> flinkgo.v1.RequestCheckpointOperationResponse
-	28, // 35: flinkgo.v1.RegisteredResult.last:type_name -> flinkgo.v1.RegisteredJob
-	30, // 36: flinkgo.v1.RegisteredResult.checkpoints:type_name -> flinkgo.v1.CheckpointPointers
-	8,  // 37: flinkgo.v1.Registry.CommitCommand:input_type -> flinkgo.v1.CommitCommandRequest
-	10, // 38: flinkgo.v1.Registry.ReadEntries:input_type -> flinkgo.v1.ReadEntriesRequest
-	12, // 39: flinkgo.v1.Registry.WatchEntries:input_type -> flinkgo.v1.WatchEntriesRequest
-	15, // 40: flinkgo.v1.Registry.RequestLeader:input_type -> flinkgo.v1.RequestLeaderRequest
-	18, // 41: flinkgo.v1.Registry.RequestMembers:input_type -> flinkgo.v1.RequestMembersRequest
-	20, // 42: flinkgo.v1.Registry.ChangeMembers:input_type -> flinkgo.v1.ChangeMembersRequest
-	22, // 43: flinkgo.v1.Registry.FetchBlob:input_type -> flinkgo.v1.FetchBlobRequest
-	9,  // 44: flinkgo.v1.Registry.CommitCommand:output_type -> flinkgo.v1.CommitCommandResponse
-	11, // 45: flinkgo.v1.Registry.ReadEntries:output_type -> flinkgo.v1.ReadEntriesResponse
-	13, // 46: flinkgo.v1.Registry.WatchEntries:output_type -> flinkgo.v1.WatchEntriesResponse
-	16, // 47: flinkgo.v1.Registry.RequestLeader:output_type -> flinkgo.v1.RequestLeaderResponse
-	19, // 48: flinkgo.v1.Registry.RequestMembers:output_type -> flinkgo.v1.RequestMembersResponse
-	21, // 49: flinkgo.v1.Registry.ChangeMembers:output_type -> flinkgo.v1.ChangeMembersResponse
-	23, // 50: flinkgo.v1.Registry.FetchBlob:output_type -> flinkgo.v1.FetchBlobResponse
-	44, // [44:51] is the sub-list for method output_type
-	37, // [37:44] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	34, // 33: flinkgo.v1.CheckpointPointers.obsolete:type_name -> flinkgo.v1.CheckpointPointer
+	33, // 34: flinkgo.v1.VertexAttempts.runs:type_name -> flinkgo.v1.AttemptRun
+	40, // 35: flinkgo.v1.RegisteredOperation.outcome:type_name -> flinkgo.v1.RequestCheckpointOperationResponse
+	28, // 36: flinkgo.v1.RegisteredResult.last:type_name -> flinkgo.v1.RegisteredJob
+	30, // 37: flinkgo.v1.RegisteredResult.checkpoints:type_name -> flinkgo.v1.CheckpointPointers
+	8,  // 38: flinkgo.v1.Registry.CommitCommand:input_type -> flinkgo.v1.CommitCommandRequest
+	10, // 39: flinkgo.v1.Registry.ReadEntries:input_type -> flinkgo.v1.ReadEntriesRequest
+	12, // 40: flinkgo.v1.Registry.WatchEntries:input_type -> flinkgo.v1.WatchEntriesRequest
+	15, // 41: flinkgo.v1.Registry.RequestLeader:input_type -> flinkgo.v1.RequestLeaderRequest
+	18, // 42: flinkgo.v1.Registry.RequestMembers:input_type -> flinkgo.v1.RequestMembersRequest
+	20, // 43: flinkgo.v1.Registry.ChangeMembers:input_type -> flinkgo.v1.ChangeMembersRequest
+	22, // 44: flinkgo.v1.Registry.FetchBlob:input_type -> flinkgo.v1.FetchBlobRequest
+	9,  // 45: flinkgo.v1.Registry.CommitCommand:output_type -> flinkgo.v1.CommitCommandResponse
+	11, // 46: flinkgo.v1.Registry.ReadEntries:output_type -> flinkgo.v1.ReadEntriesResponse
+	13, // 47: flinkgo.v1.Registry.WatchEntries:output_type -> flinkgo.v1.WatchEntriesResponse
+	16, // 48: flinkgo.v1.Registry.RequestLeader:output_type -> flinkgo.v1.RequestLeaderResponse
+	19, // 49: flinkgo.v1.Registry.RequestMembers:output_type -> flinkgo.v1.RequestMembersResponse
+	21, // 50: flinkgo.v1.Registry.ChangeMembers:output_type -> flinkgo.v1.ChangeMembersResponse
+	23, // 51: flinkgo.v1.Registry.FetchBlob:output_type -> flinkgo.v1.FetchBlobResponse
+	45, // [45:52] is the sub-list for method output_type
+	38, // [38:45] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_rpc_proto_registry_proto_init() }

@@ -290,6 +290,10 @@ func (c *Coordinator) Ended(now time.Time, status core.JobStatus) []Effect {
 		c.store = store{retained: c.store.retained}
 		c.deleteUnused()
 	}
+	elsewhere := c.shared.unusedElsewhere(c.store.lowest()) // Clean finds only the files in the job's folder.
+	if len(elsewhere) > 0 {
+		c.emit(DeleteFiles{elsewhere})
+	}
 	if c.anyTriggered {
 		c.emit(Clean{append(c.store.ids(), c.folderConflicts...)})
 	}

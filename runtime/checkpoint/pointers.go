@@ -108,6 +108,7 @@ func (c *Coordinator) storePointers(what *pointerWrite, kept store) {
 	if c.final.provisional() {
 		out.Final = what.final
 	}
+	out.Obsolete, out.ObsoleteFiles = c.obsolete(kept, what.invalidated), c.shared.unusedElsewhere(kept.lowest())
 	for _, x := range c.pending {
 		if x != what.completes && x.kind.Savepoint() {
 			out.Savepoints = append(out.Savepoints, x.folder)

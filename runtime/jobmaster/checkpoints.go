@@ -266,7 +266,7 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 		c.discard(e.Folder)
 	case checkpoint.DeleteFiles:
 		for files := range slices.Chunk(e.Files, 100) {
-			c.delete(deletion{what: strings.Join(files, ", "), shared: true, do: func(ctx context.Context) error {
+			c.delete(deletion{what: strings.Join(files, ", "), shared: files, do: func(ctx context.Context) error {
 				return c.deleteFiles(ctx, files)
 			}})
 		}

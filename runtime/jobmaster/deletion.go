@@ -28,10 +28,10 @@ const (
 
 // deletion is an idempotent removal of files from the checkpoint storage.
 type deletion struct {
-	what   string // for the log
+	what   string // for the log; the folder, if it deletes a checkpoint
 	do     func(ctx context.Context) error
-	failed bool // an earlier attempt failed and was logged
-	shared bool // it deletes shared files
+	failed bool     // an earlier attempt failed and was logged
+	shared []string // the shared files that it deletes, if any
 }
 
 // discard deletes a checkpoint. It first stops a metadata write in progress, which could leave metadata without files.
@@ -123,7 +123,7 @@ func (c *checkpoints) nextDelete() {
 			return // final deletions run one at a time, so that the job's folder is deleted last
 		}
 		d := c.deletes[0]
-		if d.shared && slices.ContainsFunc(c.deleting, func(x *deletion) bool { return !x.shared }) {
+		if d.shared != nil && slices.ContainsFunc(c.deleting, func(x *deletion) bool { return x.shared == nil }) {
 			return // A checkpoint that is being deleted looks complete until its metadata is gone, and needs its files.
 		}
 		c.deletes = c.deletes[1:]

@@ -39,10 +39,16 @@ type pointerExtras struct {
 	run      []byte
 
 	commits []*pb.VertexCommit // see storeCommit
+
+	obsolete      []*pb.CheckpointPointer // see keepObsolete
+	obsoleteFiles []string
 }
 
 func extrasOf(p *pb.CheckpointPointers) pointerExtras {
-	return pointerExtras{first: p.GetFirst(), attempts: p.GetAttempts(), finished: p.GetFinished(), run: p.GetRun(), commits: p.GetCommits()}
+	return pointerExtras{
+		first: p.GetFirst(), attempts: p.GetAttempts(), finished: p.GetFinished(), run: p.GetRun(),
+		commits: p.GetCommits(), obsolete: p.GetObsolete(), obsoleteFiles: p.GetObsoleteFiles(),
+	}
 }
 
 // reserved returns the limit of the checkpoint IDs that the coordinator may use before it must reserve more.
@@ -75,6 +81,7 @@ func (c *checkpoints) store(e checkpoint.StorePointers) {
 	e.Pointers.Attempts, e.Pointers.Finished = c.extras.attempts, c.extras.finished
 	pointers := proto.CloneOf(e.Pointers)
 	pointers.Savepoints = append(pointers.Savepoints, c.orphanSavepoints...) // they stay listed until they are deleted
+	c.keepObsolete(pointers)
 	pointers.Commits, j.stored = c.extras.commits, pointers
 	rpc.Await(m.ep, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, m.cfg.Journal.StorePointers(ctx, pointers, func(cause error) {
@@ -417,6 +424,12 @@ func CleanUp(ctx context.Context, of Config, end core.JobStatus) error {
 	for _, n := range orphans(stored, numbersOf(entries)) {
 		errs = append(errs, c.removeOrphan(ctx, n, stored.GetFirst() > 0))
 	}
+	for _, p := range stored.GetObsolete() {
+		if err := c.removeObsolete(ctx, p); err != nil {
+			return err // It needs its shared files for as long as it looks complete.
+		}
+	}
+	errs = append(errs, c.deleteFiles(ctx, stored.GetObsoleteFiles()))
 	var kept []int64
 	for _, p := range stored.GetCompleted() {
 		switch {

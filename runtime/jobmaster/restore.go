@@ -186,6 +186,7 @@ func (c *checkpoints) started(found *startState, err error) bool {
 	}
 	c.setFirstID(found.there)
 	c.startWatch()
+	c.resumeObsolete(stored)
 	return true
 }
 
@@ -214,7 +215,7 @@ func (c *checkpoints) startFailed(err error) {
 		return
 	}
 	m.log.Error("the job cannot start", keyCause, err)
-	if !c.stopping.Load() {
+	if !c.stopping.Load() && !m.seat.OnTrial() { // After a failed trial the job continues, and ends as any other.
 		c.restoreFailed()
 	}
 	m.apply(m.exec.Fail(time.Now(), m.failure(core.E("start job", core.Invalid, m.cfg.Job.ID.String(), err))))
