@@ -105,7 +105,10 @@ func compare(was, now *Sample, results string) Finding {
 	return Finding{}
 }
 
-func (s *Sample) fieldsRead() string { return cmp.Or(strings.Join(s.Reads, ", "), "no field") }
+// fieldsRead allows for a key that is the length of a field, which all variants of that field have in common.
+func (s *Sample) fieldsRead() string {
+	return cmp.Or(strings.Join(s.Reads, ", "), "a length or a constant")
+}
 
 func (s *Sample) readsWhatIsIgnoredBy(other *Sample) bool {
 	return slices.ContainsFunc(s.Reads, func(path string) bool {
