@@ -179,6 +179,7 @@ type Operator struct {
 	Provisional bool            `json:"provisional,omitempty"` // source whose input an upstream job may roll back
 	Topic       string          `json:"topic,omitempty"`       // job pipeline topic that the source reads
 	Input       string          `json:"input,omitempty"`       // name under which clients push records to the source
+	View        string          `json:"view,omitempty"`        // name under which clients read the state of the sink
 	// CleansUp marks a sink of a staged job that removes the leftovers of earlier attempts when it opens.
 	CleansUp bool `json:"cleansUp,omitempty"`
 }

@@ -53,6 +53,7 @@ type StreamNode struct {
 	Label            string // see Origin
 	Settles          bool   // see JobGraph
 	InputName        string // see Operator.Input
+	ViewName         string // see Operator.View
 	Unrepeatable     string // why a source cannot replay from a checkpointed position; "" if it can
 	Traits           string // see Origin
 	Disorder         string // see VertexScaling

@@ -218,7 +218,7 @@ func (t *translation) vertex(chain *Chain) JobVertex {
 		parts = append(parts, id.String())
 		v.Operators = append(v.Operators, Operator{
 			ID: id, UID: n.UID, Name: n.Name, Stateful: n.Stateful, States: statesOf(n), Coordinated: n.Coordinated, Provisional: n.Provisional, Topic: n.Topic,
-			Input:    n.InputName,
+			Input: n.InputName, View: n.ViewName,
 			CleansUp: n.CleansUp && t.sg.Config.Staged(),
 		})
 	}

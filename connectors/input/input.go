@@ -21,7 +21,8 @@ import (
 // is canceled, and needs job.Resume if it is embedded.
 //
 // If the records go to stream.EventTime, directly or through filters that read only the record, the input refuses one
-// that would arrive there with the zero time.Time. It calls those filters and the timestamp function, concurrently.
+// that would arrive there with the zero time.Time or the Unix time 0. It calls those filters and the timestamp
+// function for each record, concurrently.
 //
 // A name has letters, digits, underscores, dots and dashes, and belongs to one job of a cluster. The source's UID is
 // "input:" and the name.

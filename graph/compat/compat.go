@@ -206,7 +206,7 @@ func (c *comparison) add(state, kind string, o Outcome, details ...string) {
 func (c *comparison) refuseType(state, kind string, reasons ...string) {
 	if !c.hasSQL {
 		reasons = append(reasons, "keep the old type, or lose this operator's state: give it another uid, and then "+
-			"allow state that is not restored (-n)")
+			"allow state that is not restored (-n, or execution.state-recovery.ignore-unclaimed-state)")
 	}
 	c.add(state, kind, Refused, reasons...)
 }

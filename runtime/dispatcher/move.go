@@ -288,6 +288,9 @@ func (d *Dispatcher) releaseMove(r *jobManagerRunner, mv *jobMove) {
 		if mv.own { // no client knows its trigger ID
 			delete(r.moves, mv.trigger)
 		}
+		if !maps.Equal(serviceEntries(mv.from), serviceEntries(mv.to)) {
+			d.releaseServices(r)
+		}
 	}
 	switch {
 	case mv.end != nil:

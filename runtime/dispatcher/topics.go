@@ -22,18 +22,9 @@ func (l fencedRegistry) deleteTopics(ctx context.Context, job core.JobID) error 
 		return err
 	}
 	var gone []*pb.RegistryOperation
-	topics := make(map[string]bool)
-	for _, e := range entries { // entries are sorted, so a topic precedes its children
-		name := e.GetKey().GetName()
-		if !topics[path.Dir(name)] {
-			if owner, err := registry.TopicOwner(e.GetValue()); err != nil || owner != job {
-				continue
-			}
-			topics[name] = true
-		}
+	for _, e := range slices.Backward(topicsOf(job, entries, func(string) bool { return true })) { // children first
 		gone = append(gone, registry.Delete(e.GetKey()))
 	}
-	slices.Reverse(gone) // delete a topic after its children
 	for some := range slices.Chunk(gone, topicBatchSize) {
 		cmd := registry.NewCommand(l.epoch)
 		cmd.Operations = some
@@ -42,4 +33,21 @@ func (l fencedRegistry) deleteTopics(ctx context.Context, job core.JobID) error 
 		}
 	}
 	return nil
+}
+
+// topicsOf returns the entries of the job's topics that match, each before its children.
+func topicsOf(job core.JobID, entries []*pb.RegistryEntry, matches func(topic string) bool) (own []*pb.RegistryEntry) {
+	topics := make(map[string]bool)
+	for _, e := range entries { // entries are sorted, so a topic precedes its children
+		name := e.GetKey().GetName()
+		if !topics[path.Dir(name)] {
+			owner, err := registry.TopicOwner(e.GetValue())
+			if err != nil || owner != job || !matches(name) {
+				continue
+			}
+			topics[name] = true
+		}
+		own = append(own, e)
+	}
+	return own
 }

@@ -56,6 +56,16 @@ func (c *checkpoints) checkInputs(ctx context.Context, found *startState) error 
 	return retryStorage(ctx, c.startRetryPolicy(), func() error { return inputs.Check(ctx, found.meta, howToContinue) })
 }
 
+// checkClaim refuses a new job that would drop the state of an input, and then delete its only copy.
+func (c *checkpoints) checkClaim(ctx context.Context, found *startState) error {
+	restore := c.plan.Restore
+	if c.plan.HasRun || c.folder == "" || !restore.Claim || !restore.AllowNonRestored {
+		return nil
+	}
+	inputs, _ := c.inputs()
+	return retryStorage(ctx, c.startRetryPolicy(), func() error { return inputs.CheckClaim(ctx, found.meta) })
+}
+
 // recordInputs lets the next job find a snapshot whose metadata is written. It runs on any goroutine.
 func (c *checkpoints) recordInputs(ctx context.Context, s resume.Snapshot) error {
 	p := &c.inputPointers

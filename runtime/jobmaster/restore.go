@@ -80,7 +80,7 @@ func (c *checkpoints) readStart(ctx context.Context) (found startState, err erro
 	if c.plan.HasRun { // Its checkpoint shows that this is the job's storage, before anything is written there.
 		slices.Reverse(steps)
 	}
-	for _, step := range append(steps, c.checkInputs, c.retractUnacknowledged) {
+	for _, step := range append(steps, c.checkInputs, c.checkClaim, c.retractUnacknowledged) {
 		if err = step(ctx, &found); err != nil || found.fault != nil {
 			break
 		}

@@ -156,6 +156,54 @@ func TestRecordThatAFilterDropsNeedsNoTime(t *testing.T) {
 	wantSpent(t, spent, "ann", 5, must(in.Send(t.Context(), order{"3", "bob", 70})))
 }
 
+func TestMissingNumberOrPointerIsRefusedAsATime(t *testing.T) {
+	known := map[int]*time.Time{5: new(time.Unix(5, 0))}
+	for want, times := range map[string]stream.WatermarkStrategy[order]{
+		"record 2 has no event time: set":           byPrice,
+		"record 2 has no event time, because Times": stream.Timestamps(func(o order) time.Time { return *known[o.Price] }),
+	} {
+		g := start(t, "", func(env *stream.Env) { showLast(minutesOf(stream.EventTime(ordersOf(env), times))) })
+		in, _ := openShop(t, g.Client())
+		_, err := in.Send(t.Context(), order{"1", "ann", 5}, order{"2", "ann", 0})
+		wantError(t, err, service.ErrInvalid)
+		wantText(t, err, want)
+	}
+}
+
+func TestFilteredRecordWithoutATimeKeepsItsIDFree(t *testing.T) {
+	type event struct {
+		ID string
+		At time.Time
+	}
+	for _, hasSecondReader := range []bool{false, true} {
+		h := streamtest.New(t, func(env *stream.Env) {
+			all := input.Distinct(env, "events", func(e event) string { return e.ID }, time.Hour)
+			timed := stream.Filter(all, func(e event) bool { return !e.At.IsZero() })
+			stream.Discard(stream.EventTime(timed, stream.Timestamps(func(e event) time.Time { return e.At }))).UID("timed")
+			if hasSecondReader {
+				stream.Discard(all).UID("all")
+			}
+		})
+		untimed, corrected := event{ID: "1"}, event{"1", time.Unix(5, 0)}
+		h.Send("input:events", untimed, corrected, corrected)
+		if hasSecondReader { // It has got the first copy, so the others are duplicates.
+			h.Want("all", untimed)
+			h.Want("timed")
+		} else {
+			h.Want("timed", corrected)
+		}
+	}
+
+	g := start(t, "", func(env *stream.Env) {
+		paid := stream.Filter(ordersOf(env), func(o order) bool { return o.Price > 0 })
+		showLast(minutesOf(stream.EventTime(paid, byPrice)))
+	})
+	in, spent := openShop(t, g.Client())
+	must(in.Send(t.Context(), order{"1", "ann", 0}))
+	must(in.Send(t.Context(), order{"2", "ann", 0}, order{"1", "ann", 5}, order{"2", "ann", 7}))
+	wantSpent(t, spent, "ann", 12, must(in.Send(t.Context(), order{"3", "bob", 70})))
+}
+
 func TestMissingTimeThatTheInputAcceptsIsReported(t *testing.T) {
 	for want, missing := range map[string]time.Time{"Unix time 0": time.Unix(0, 0), "directly after the input": {}} {
 		g := start(t, t.TempDir(), func(env *stream.Env) {

@@ -2,16 +2,13 @@ package service
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/engine/function"
-	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/engine/plan"
 	"github.com/flink-go/flink-go/internal/sys/memory"
 	"github.com/flink-go/flink-go/internal/transport/servicewire"
@@ -36,8 +33,7 @@ func (in *Input[T]) Source() stream.Source[T] {
 		if err := checkPosition(ctx, name); err != nil {
 			return nil, err
 		}
-		check := in.checker()
-		decode := func(body string) (any, error) { return decodeChecked(body, check) }
+		decode := func(body string) (any, error) { return decodeChecked(body, in.check) }
 		q := newQueue(newEndpoint(function.Operator(ctx)), decode)
 		if err := q.open(in.Host, name, servicewire.Description{Value: shape, Remembers: in.Remembers}, q); err != nil {
 			_ = q.Close() // It cannot fail.
@@ -49,76 +45,6 @@ func (in *Input[T]) Source() stream.Source[T] {
 		Name: "Input " + in.Name, Parallelism: 1, Faults: faults(name.Check(), badType),
 		FreshRecords: true, NoEventTime: true, Open: open,
 	}
-}
-
-// decodeChecked runs outside the task, so that a bad record fails its call and not the job.
-func decodeChecked[T any](body string, check func(T) error) (any, error) {
-	var records []T
-	err := operators.Catch(func() (err error) {
-		records, err = servicewire.DecodeRecords[T](strings.NewReader(body), false)
-		for i, record := range records {
-			if err := check(record); err != nil {
-				return fmt.Errorf("record %d %w", i+1, err)
-			}
-		}
-		return err
-	})
-	if err != nil && servicewire.CodeOf(err) == 0 {
-		err = servicewire.Invalid.Because("%v", err)
-	}
-	return records, err
-}
-
-// Check says why the input would refuse a record, in words that follow "the record". It passes one of another type.
-func (in *Input[T]) Check(record any) error {
-	typed, ok := record.(T)
-	if !ok {
-		return nil
-	}
-	return in.checker()(typed)
-}
-
-func (in *Input[T]) checker() func(T) error {
-	paths := in.Timestamps()
-	return func(record T) error {
-		if in.ID != nil && in.ID(record) == "" {
-			return errors.New("has no ID")
-		}
-		for _, path := range paths { // Such a record would be acknowledged, and then dropped as late.
-			if passes(record, path.Filters) && lacksTime(record, path.Timestamps) {
-				return errors.New("has no event time: set the field that the job's Timestamps reads")
-			}
-		}
-		return nil
-	}
-}
-
-func passes[T any](record T, filters []any) bool {
-	defer func() { _ = recover() }() // The filter's error policy decides about a record that makes it panic.
-	for _, filter := range filters {
-		keeps, _ := apply[bool](filter, record)
-		if !keeps {
-			return false
-		}
-	}
-	return true
-}
-
-func lacksTime[T any](record T, timestamps any) bool {
-	at, isTime := apply[time.Time](timestamps, record)
-	millis, _ := apply[int64](timestamps, record)
-	return isTime && at.IsZero() || time.UnixMilli(millis).IsZero()
-}
-
-// apply calls a function that takes a record, or a pointer to it, and returns an R. It reports false for any other.
-func apply[R, T any](function any, record T) (result R, ok bool) {
-	switch f := function.(type) {
-	case func(T) R:
-		return f(record), true
-	case func(*T) R:
-		return f(new(record)), true
-	}
-	return result, false
 }
 
 func newQueue(e *endpoint, decode func(string) (any, error)) *queue {

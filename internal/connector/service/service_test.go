@@ -219,4 +219,6 @@ func TestRequestNeedsAValidTicket(t *testing.T) {
 	}
 }
 
-func decodeNumbers(body string) (any, error) { return decodeChecked(body, func(int) error { return nil }) }
+func decodeNumbers(body string) (any, error) {
+	return decodeChecked(body, func(int) (bool, error) { return true, nil })
+}

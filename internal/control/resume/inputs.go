@@ -32,6 +32,10 @@ type pointer struct {
 	URL        string `json:"url"`
 }
 
+func (p *pointer) isReachedBy(from *checkpoint.Metadata) bool {
+	return from != nil && slices.Equal(from.GetJobId(), p.Job.Bytes()) && from.GetCheckpoint() >= p.Checkpoint
+}
+
 // InputsOf returns the names of the pushed inputs of a job.
 func InputsOf(job *graph.JobGraph) (names []string) {
 	for i := range job.Vertices {
@@ -106,7 +110,7 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 			return fmt.Errorf("find the last snapshot of input %q: %w", name, err)
 		case last == nil, last.Job == exempt:
 			continue
-		case from != nil && slices.Equal(from.GetJobId(), last.Job.Bytes()) && from.GetCheckpoint() >= last.Checkpoint:
+		case last.isReachedBy(from):
 			continue
 		}
 		start := "without state"
@@ -120,29 +124,54 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 	return nil
 }
 
+// CheckClaim refuses, with an error of kind Invalid, to claim the last snapshot of an input that the job does not have.
+// The job would delete it.
+func (in Inputs) CheckClaim(ctx context.Context, from *checkpoint.Metadata) error {
+	return in.forOthers(ctx, func(name string, last *pointer, folder string) error {
+		if !last.isReachedBy(from) {
+			return nil
+		}
+		return core.E("", core.Invalid, "", fmt.Errorf("the job would delete %s, which has the only copy of what "+
+			"input %q has acknowledged, and it has no such input. Give the input that name again, or start without "+
+			"claiming. To give up the records, delete the folder %s", from.URL, name, folder))
+	})
+}
+
 // Unclaimed describes the inputs in the directory that the job does not have, each with its last snapshot.
 func (in Inputs) Unclaimed(ctx context.Context) (inputs []string, _ error) {
+	err := in.forOthers(ctx, func(name string, last *pointer, _ string) error {
+		inputs = append(inputs, fmt.Sprintf("input %q of job %q, in %s", name, last.JobName, last.URL))
+		return nil
+	})
+	return inputs, err
+}
+
+// forOthers visits the inputs in the directory that the job does not have, with the results of last.
+func (in Inputs) forOthers(ctx context.Context, visit func(name string, last *pointer, folder string) error) error {
 	root, err := in.Storage.Open(ctx, in.Root)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	entries, err := root.List(ctx)
 	if err != nil && core.KindOf(err) != core.NotFound {
-		return nil, err
+		return err
 	}
 	for _, e := range entries {
 		name, isInput := strings.CutPrefix(e.Name, inputFolderPrefix)
 		if !isInput || slices.Contains(InputsOf(in.Job), name) {
 			continue
 		}
-		last, _, err := in.last(ctx, name)
+		last, folder, err := in.last(ctx, name)
 		if err != nil {
-			return nil, fmt.Errorf("input %q: %w", name, err)
-		} else if last != nil {
-			inputs = append(inputs, fmt.Sprintf("input %q of job %q, in %s", name, last.JobName, last.URL))
+			return fmt.Errorf("input %q: %w", name, err)
+		} else if last == nil {
+			continue
+		}
+		if err := visit(name, last, folder); err != nil {
+			return err
 		}
 	}
-	return inputs, nil
+	return nil
 }
 
 func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) string {

@@ -37,7 +37,7 @@ func (f *Stream) toOperator(sink Sink) *Node {
 // services are the nodes that clients reach, by name.
 type services struct {
 	inputs, views map[*Node]string
-	checks        map[string]func(record any) error // by the name of their input
+	checks        map[string]InputCheck // by the name of their input
 	host          any
 	intake        *sources.Intake
 }
@@ -73,24 +73,28 @@ func (n *Node) ServeInput(name string) {
 	n.serve(&n.plan.services.inputs, "input", name)
 }
 
+// InputCheck says whether an input emits a record, or why it refuses the call.
+type InputCheck func(record any) (emits bool, _ error)
+
 // SetInputCheck notes what an input refuses, for tests that replace it.
-func (p *Plan) SetInputCheck(name string, check func(record any) error) {
+func (p *Plan) SetInputCheck(name string, check InputCheck) {
 	if p.services.checks == nil {
-		p.services.checks = map[string]func(any) error{}
+		p.services.checks = map[string]InputCheck{}
 	}
 	p.services.checks[name] = check
 }
 
 // InputCheck returns the function of SetInputCheck, or nil.
-func (p *Plan) InputCheck(name string) func(record any) error { return p.services.checks[name] }
+func (p *Plan) InputCheck(name string) InputCheck { return p.services.checks[name] }
 
-// TimestampPath is a way on which records reach an EventTime unchanged. Its fields are functions of the program.
+// TimestampPath is a way on which records reach an EventTime, or another operator, unchanged. Its fields are functions
+// of the program.
 type TimestampPath struct {
 	Filters    []any // They have no effects, so they may be called again.
-	Timestamps any
+	Timestamps any   // nil for another operator
 }
 
-// TimestampPaths returns those of the records of n. The program must be complete.
+// TimestampPaths returns all paths of the records of n. The program must be complete.
 func (n *Node) TimestampPaths() (paths []TimestampPath) {
 	if n.strategy != nil {
 		return []TimestampPath{{Timestamps: n.strategy.Function}}
@@ -104,6 +108,8 @@ func (n *Node) TimestampPaths() (paths []TimestampPath) {
 			for _, path := range next.TimestampPaths() {
 				paths = append(paths, TimestampPath{slices.Concat(next.calls, path.Filters), path.Timestamps})
 			}
+		default:
+			paths = append(paths, TimestampPath{})
 		}
 	}
 	return paths
@@ -115,7 +121,10 @@ func readsOnlyItsRecord(function any) bool {
 }
 
 // ServeView says that clients read the state of a sink.
-func (n *Node) ServeView(name string) { n.serve(&n.plan.services.views, "view", name) }
+func (n *Node) ServeView(name string) {
+	n.ViewName = name
+	n.serve(&n.plan.services.views, "view", name)
+}
 
 func (n *Node) serve(all *map[*Node]string, kind, name string) {
 	if *all == nil {

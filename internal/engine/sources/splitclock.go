@@ -67,19 +67,15 @@ func (c *SplitClock) note(ts int64) (onTime bool) {
 const zeroTime = -62_135_596_800_000
 
 func missingTimeWarning(ts int64, pushed bool) string {
-	const (
-		yearOne = "a record has the zero time.Time as its event time, so it is late or in a window of the year 1: "
-		resend  = "; with input.Distinct, its corrected copy needs a new ID"
-	)
-	switch {
-	case ts == 0:
-		return "a record has the Unix time 0 as its event time, so it is late or in a window of 1970: if its field " +
-			"was missing, let Timestamps return the zero time.Time for it, and call EventTime directly after the " +
-			"input, which then refuses such a record" + resend
-	case pushed:
-		return yearOne + "call EventTime directly after the input, which then refuses such a record" + resend
+	what := "a record has the zero time.Time as its event time, so it is late or in a window of the year 1: "
+	if ts == 0 {
+		what = "a record has the Unix time 0 as its event time, so it is late or in a window of 1970: "
 	}
-	return yearOne + "check that its field is set and decoded, or filter such records before EventTime"
+	if pushed {
+		return what + "call EventTime directly after the input, which then refuses such a record; with " +
+			"input.Distinct, its corrected copy needs a new ID"
+	}
+	return what + "check that its field is set and decoded, or filter such records before EventTime"
 }
 
 // Observe notes a record of the current split, before the record is emitted.
