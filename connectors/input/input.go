@@ -20,9 +20,8 @@ import (
 // Checkpoints are the only copy of those records. So the job must take periodic ones, keeps the last when it fails or
 // is canceled, and needs job.Resume if it is embedded.
 //
-// If the records go to stream.EventTime, directly or through filters that read only the record, the input refuses one
-// that would arrive there with the zero time.Time or the Unix time 0. It calls those filters and the timestamp
-// function for each record, concurrently.
+// If the records go to stream.EventTime, directly or through filters, the input refuses each one whose time is the zero
+// time.Time or the Unix time 0, even if a filter would drop it. It calls the timestamp function for that, concurrently.
 //
 // A name has letters, digits, underscores, dots and dashes, and belongs to one job of a cluster. The source's UID is
 // "input:" and the name.
@@ -39,7 +38,7 @@ func Distinct[T any](env *stream.Env, name string, id func(T) string, remember t
 	}
 	in := &service.Input[T]{Name: name, ID: id, Remembers: remember}
 	records := stream.Distinct(stream.KeyBy(add(env, in), id), state.TTL(remember))
-	in.Timestamps = sync.OnceValue((*plan.Plan)(env).Last().TimestampPaths)
+	in.Timestamps = sync.OnceValue((*plan.Plan)(env).Last().TimestampFunctions)
 	// More subtasks would change the order of the records in a call.
 	return records.Parallelism(1).UID("input:" + name + ":ids")
 }
@@ -50,6 +49,6 @@ func add[T any](env *stream.Env, in *service.Input[T]) *stream.Stream[T] {
 	records := stream.From(env, in.Source())
 	p.Last().ServeInput(in.Name)
 	p.SetInputCheck(in.Name, in.Check)
-	in.Timestamps = sync.OnceValue(p.Last().TimestampPaths)
+	in.Timestamps = sync.OnceValue(p.Last().TimestampFunctions)
 	return records
 }

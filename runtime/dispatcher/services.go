@@ -56,7 +56,8 @@ func (d *Dispatcher) releaseServices(r *jobManagerRunner) {
 			cmd.Operations = append(cmd.Operations, registry.Delete(e.GetKey()))
 		}
 		if len(cmd.Operations) > 0 {
-			rpc.Await(d.endpoint, func(ctx context.Context) (int64, error) { return d.ledger.commit(ctx, cmd, nil) }, report)
+			commit := func(ctx context.Context) (int64, error) { return d.ledger.commit(ctx, cmd, nil) }
+			rpc.Await(d.endpoint, commit, report)
 		}
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -122,6 +121,11 @@ func TestRecordWithoutATimeIsRefusedUnlessTheProgramSeesItFirst(t *testing.T) {
 			named := stream.Filter(ordersOf(env), func(o order) bool { return o.Customer != "" })
 			return stream.FilterRef(named, func(o *order) bool { return o.Price >= 0 })
 		},
+		"Filter that would drop it": func(env *stream.Env) orders {
+			all := ordersOf(env)
+			stream.Discard(stream.Filter(all, func(o order) bool { return known[o.Price].IsZero() }))
+			return stream.Filter(all, func(o order) bool { return known[o.Price].After(time.Unix(0, 0)) })
+		},
 		"Map": func(env *stream.Env) orders {
 			return stream.Map(ordersOf(env), func(o order) order { o.Price = cmp.Or(o.Price, 7); return o })
 		},
@@ -142,66 +146,23 @@ func TestRecordWithoutATimeIsRefusedUnlessTheProgramSeesItFirst(t *testing.T) {
 	}
 }
 
-func TestRecordThatAFilterDropsNeedsNoTime(t *testing.T) {
-	known := map[int]time.Time{5: time.Unix(5, 0), 70: time.Unix(70, 0)}
-	times := stream.TimestampsMillis(func(o *order) int64 { return known[o.Price].UnixMilli() })
-	g := start(t, "", func(env *stream.Env) {
-		kept := stream.Filter(ordersOf(env), func(o order) bool { return o.Customer[0] != '#' }).OnError(stream.Skip)
-		showLast(minutesOf(stream.EventTime(kept, times)))
-	})
-	in, spent := openShop(t, g.Client())
-	must(in.Send(t.Context(), order{"dropped", "#", 0}, order{"panics", "", 0}, order{"1", "ann", 5}))
-	_, err := in.Send(t.Context(), order{"2", "ann", 0})
-	wantText(t, err, "record 1 has no event time")
-	wantSpent(t, spent, "ann", 5, must(in.Send(t.Context(), order{"3", "bob", 70})))
-}
-
-func TestMissingNumberOrPointerIsRefusedAsATime(t *testing.T) {
+func TestEachKindOfMissingTimeIsRefused(t *testing.T) {
 	known := map[int]*time.Time{5: new(time.Unix(5, 0))}
-	for want, times := range map[string]stream.WatermarkStrategy[order]{
-		"record 2 has no event time: set":           byPrice,
-		"record 2 has no event time, because Times": stream.Timestamps(func(o order) time.Time { return *known[o.Price] }),
+	for _, c := range []struct {
+		times stream.WatermarkStrategy[order]
+		want  string
+	}{
+		{byPrice, "Unix time 0"},
+		{stream.TimestampsMillis(func(o *order) int64 { return int64(o.Price) }), "Unix time 0"},
+		{stream.Timestamps(func(o order) time.Time { return *known[o.Price] }), "Timestamps panics"},
 	} {
-		g := start(t, "", func(env *stream.Env) { showLast(minutesOf(stream.EventTime(ordersOf(env), times))) })
+		g := start(t, "", func(env *stream.Env) { showLast(minutesOf(stream.EventTime(ordersOf(env), c.times))) })
 		in, _ := openShop(t, g.Client())
 		_, err := in.Send(t.Context(), order{"1", "ann", 5}, order{"2", "ann", 0})
 		wantError(t, err, service.ErrInvalid)
-		wantText(t, err, want)
+		wantText(t, err, "record 2 has no event time")
+		wantText(t, err, c.want)
 	}
-}
-
-func TestFilteredRecordWithoutATimeKeepsItsIDFree(t *testing.T) {
-	type event struct {
-		ID string
-		At time.Time
-	}
-	for _, hasSecondReader := range []bool{false, true} {
-		h := streamtest.New(t, func(env *stream.Env) {
-			all := input.Distinct(env, "events", func(e event) string { return e.ID }, time.Hour)
-			timed := stream.Filter(all, func(e event) bool { return !e.At.IsZero() })
-			stream.Discard(stream.EventTime(timed, stream.Timestamps(func(e event) time.Time { return e.At }))).UID("timed")
-			if hasSecondReader {
-				stream.Discard(all).UID("all")
-			}
-		})
-		untimed, corrected := event{ID: "1"}, event{"1", time.Unix(5, 0)}
-		h.Send("input:events", untimed, corrected, corrected)
-		if hasSecondReader { // It has got the first copy, so the others are duplicates.
-			h.Want("all", untimed)
-			h.Want("timed")
-		} else {
-			h.Want("timed", corrected)
-		}
-	}
-
-	g := start(t, "", func(env *stream.Env) {
-		paid := stream.Filter(ordersOf(env), func(o order) bool { return o.Price > 0 })
-		showLast(minutesOf(stream.EventTime(paid, byPrice)))
-	})
-	in, spent := openShop(t, g.Client())
-	must(in.Send(t.Context(), order{"1", "ann", 0}))
-	must(in.Send(t.Context(), order{"2", "ann", 0}, order{"1", "ann", 5}, order{"2", "ann", 7}))
-	wantSpent(t, spent, "ann", 12, must(in.Send(t.Context(), order{"3", "bob", 70})))
 }
 
 func TestMissingTimeThatTheInputAcceptsIsReported(t *testing.T) {
@@ -215,19 +176,6 @@ func TestMissingTimeThatTheInputAcceptsIsReported(t *testing.T) {
 		wantError(t, g.stop(), job.ErrStopped)
 		wantText(t, &g.log, want)
 		wantText(t, &g.log, "its corrected copy needs a new ID")
-	}
-}
-
-func TestFilterWithAnEffectSeesEachRecordOnce(t *testing.T) {
-	var calls atomic.Int64
-	g := start(t, "", func(env *stream.Env) {
-		counted := stream.Filter(ordersOf(env), func(order) bool { calls.Add(1); return true })
-		showLast(minutesOf(stream.EventTime(counted, byPrice)))
-	})
-	in, spent := openShop(t, g.Client())
-	wantSpent(t, spent, "ann", 5, must(in.Send(t.Context(), order{"1", "ann", 5}, order{"2", "bob", 70})))
-	if calls.Load() != 2 {
-		t.Errorf("%d calls for 2 records", calls.Load())
 	}
 }
 

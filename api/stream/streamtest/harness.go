@@ -217,17 +217,10 @@ func (h *Harness) send(uid string, ts int64, values []any) {
 	h.t.Helper()
 	h.source(uid)
 	check := (*plan.Plan)(h.env).InputCheck(h.sources[uid].InputName)
-	if check != nil {
-		var emitted []any
-		for i, v := range values {
-			emits, err := check(v)
-			if err != nil {
-				h.t.Fatalf("source %q: a job would refuse this call, because record %d %v", uid, i+1, err)
-			} else if emits {
-				emitted = append(emitted, v)
-			}
+	for i := 0; check != nil && i < len(values); i++ {
+		if err := check(values[i]); err != nil {
+			h.t.Fatalf("source %q: a job would refuse this call, because record %d %v", uid, i+1, err)
 		}
-		values = emitted
 	}
 	h.step(func() { h.put(uid, ts, values) })
 }

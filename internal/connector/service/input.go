@@ -9,7 +9,6 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/engine/function"
-	"github.com/flink-go/flink-go/internal/engine/plan"
 	"github.com/flink-go/flink-go/internal/sys/memory"
 	"github.com/flink-go/flink-go/internal/transport/servicewire"
 )
@@ -21,8 +20,8 @@ type Input[T any] struct {
 	ID   func(T) string // nil if records have none
 	// Remembers is how long the operator after the source drops a repeated ID.
 	Remembers time.Duration
-	// Timestamps is plan.Node.TimestampPaths of the stream that the program gets.
-	Timestamps func() []plan.TimestampPath
+	// Timestamps is plan.Node.TimestampFunctions of the stream that the program gets.
+	Timestamps func() []any
 }
 
 // Source returns the source, which has one subtask so that the records of a call keep their order.

@@ -220,5 +220,5 @@ func TestRequestNeedsAValidTicket(t *testing.T) {
 }
 
 func decodeNumbers(body string) (any, error) {
-	return decodeChecked(body, func(int) (bool, error) { return true, nil })
+	return decodeChecked(body, func(int) error { return nil })
 }

@@ -189,7 +189,8 @@ func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) strin
 			last.URL, checkpoint.MetadataName)
 	}
 	if last.Job != in.Job.ID && has(dir, ownerName) {
-		advice = "If that job still runs, it has that name: upgrade it, or choose another name. If not: " + advice
+		advice = "If that job still runs, it has that name, unless an upgrade has removed the input: upgrade it, or " +
+			"choose another name. If it has ended: " + advice
 	}
 	return advice
 }

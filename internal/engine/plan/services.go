@@ -2,14 +2,12 @@ package plan
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/engine/operators"
 	"github.com/flink-go/flink-go/internal/engine/sources"
-	"github.com/flink-go/flink-go/internal/sys/funccode"
 )
 
 // This file has what a job needs so that its pushed inputs and its views keep their promises; see
@@ -37,7 +35,7 @@ func (f *Stream) toOperator(sink Sink) *Node {
 // services are the nodes that clients reach, by name.
 type services struct {
 	inputs, views map[*Node]string
-	checks        map[string]InputCheck // by the name of their input
+	checks        map[string]func(record any) error // by the name of their input
 	host          any
 	intake        *sources.Intake
 }
@@ -73,51 +71,30 @@ func (n *Node) ServeInput(name string) {
 	n.serve(&n.plan.services.inputs, "input", name)
 }
 
-// InputCheck says whether an input emits a record, or why it refuses the call.
-type InputCheck func(record any) (emits bool, _ error)
-
 // SetInputCheck notes what an input refuses, for tests that replace it.
-func (p *Plan) SetInputCheck(name string, check InputCheck) {
+func (p *Plan) SetInputCheck(name string, check func(record any) error) {
 	if p.services.checks == nil {
-		p.services.checks = map[string]InputCheck{}
+		p.services.checks = map[string]func(any) error{}
 	}
 	p.services.checks[name] = check
 }
 
 // InputCheck returns the function of SetInputCheck, or nil.
-func (p *Plan) InputCheck(name string) InputCheck { return p.services.checks[name] }
+func (p *Plan) InputCheck(name string) func(record any) error { return p.services.checks[name] }
 
-// TimestampPath is a way on which records reach an EventTime, or another operator, unchanged. Its fields are functions
-// of the program.
-type TimestampPath struct {
-	Filters    []any // They have no effects, so they may be called again.
-	Timestamps any   // nil for another operator
-}
-
-// TimestampPaths returns all paths of the records of n. The program must be complete.
-func (n *Node) TimestampPaths() (paths []TimestampPath) {
+// TimestampFunctions returns those of the program's functions that give the records of n their event time, with only
+// filters before them. The program must be complete.
+func (n *Node) TimestampFunctions() (functions []any) {
 	if n.strategy != nil {
-		return []TimestampPath{{Timestamps: n.strategy.Function}}
+		return []any{n.strategy.Function}
 	}
 	for _, next := range n.plan.nodes {
-		switch {
-		case !slices.ContainsFunc(next.Inputs, func(e graph.StreamEdge) bool { return e.Source.Index == n.Index }):
-		case next.Verb == eventTimeVerb:
-			paths = append(paths, next.TimestampPaths()...)
-		case next.Verb == "Filter" && len(next.calls) == 1 && readsOnlyItsRecord(next.calls[0]):
-			for _, path := range next.TimestampPaths() {
-				paths = append(paths, TimestampPath{slices.Concat(next.calls, path.Filters), path.Timestamps})
-			}
-		default:
-			paths = append(paths, TimestampPath{})
+		reads := slices.ContainsFunc(next.Inputs, func(e graph.StreamEdge) bool { return e.Source.Index == n.Index })
+		if reads && (next.Verb == eventTimeVerb || next.Verb == "Filter") {
+			functions = append(functions, next.TimestampFunctions()...)
 		}
 	}
-	return paths
-}
-
-func readsOnlyItsRecord(function any) bool {
-	effects := funccode.EffectsOf(reflect.ValueOf(function), true)
-	return effects.OnlyComputes && !effects.UsesVariables
+	return functions
 }
 
 // ServeView says that clients read the state of a sink.
