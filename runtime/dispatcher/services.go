@@ -45,8 +45,8 @@ func (d *Dispatcher) releaseServices(r *jobManagerRunner) {
 	}, func(entries []*pb.RegistryEntry, err error) {
 		report(0, err)
 		kept := serviceEntries(r.job)
-		if mv := r.move; mv != nil {
-			kept = serviceEntries(mv.from, mv.to)
+		if r.move != nil {
+			kept = serviceEntries(r.move.from, r.move.to)
 		}
 		cmd := registry.NewCommand(d.ledger.epoch)
 		isRemoved := func(topic string) bool { return servicewire.IsEntry(path.Base(topic)) && !kept[path.Base(topic)] }
