@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -176,6 +177,19 @@ func TestMissingTimeThatTheInputAcceptsIsReported(t *testing.T) {
 		wantError(t, g.stop(), job.ErrStopped)
 		wantText(t, &g.log, want)
 		wantText(t, &g.log, "its corrected copy needs a new ID")
+	}
+}
+
+func TestFilterWithAnEffectSeesEachRecordOnce(t *testing.T) {
+	var calls atomic.Int64
+	g := start(t, "", func(env *stream.Env) {
+		counted := stream.Filter(ordersOf(env), func(order) bool { calls.Add(1); return true })
+		showLast(minutesOf(stream.EventTime(counted, byPrice)))
+	})
+	in, spent := openShop(t, g.Client())
+	wantSpent(t, spent, "ann", 5, must(in.Send(t.Context(), order{"1", "ann", 5}, order{"2", "bob", 70})))
+	if calls.Load() != 2 {
+		t.Errorf("%d calls for 2 records", calls.Load())
 	}
 }
 
