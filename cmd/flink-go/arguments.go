@@ -50,7 +50,21 @@ func isOptionOf(c *cobra.Command, name string) bool {
 	if len(name) == 2 && name[0] == '-' {
 		return name != "-p" && name != "-h" && c.Flags().ShorthandLookup(name[1:]) != nil
 	}
-	return strings.HasPrefix(name, "--") && c.Flags().Lookup(name[2:]) != nil
+	if strings.HasPrefix(name, "--") {
+		return c.Flags().Lookup(name[2:]) != nil
+	}
+	return len(name) > 2 && name[0] == '-' && areSwitchesOf(c, name[1:])
+}
+
+// areSwitchesOf reports whether each letter is an option without a value, as in -dn.
+func areSwitchesOf(c *cobra.Command, letters string) bool {
+	for i := range len(letters) {
+		option := c.Flags().ShorthandLookup(letters[i : i+1])
+		if option == nil || option.NoOptDefVal == "" {
+			return false
+		}
+	}
+	return true
 }
 
 // warnOfLostFlags is for an upgrade whose arguments replace those of the job. It shows no values, which may be secret.
