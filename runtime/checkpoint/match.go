@@ -64,6 +64,9 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 			case target == nil && !allowNonRestored && dropped[id.String()] && ref.GetUid() == "":
 				fault("it has state of operator %s, which the job does not have; first upgrade to a program that only "+
 					"gives it a uid, or allow state that is not restored (--allowNonRestoredState)", operatorName(ref))
+			case target == nil && !allowNonRestored && dropped[id.String()] && serviceOf(ref) != "":
+				fault("it has state of %s (uid %q), which the job does not have; use that name again, because the uid "+
+					"follows from it, or lose the state with --allowNonRestoredState", serviceOf(ref), ref.GetUid())
 			case target == nil && !allowNonRestored && dropped[id.String()]:
 				fault("it has state of operator %s, which the job does not have; give an operator of the job that uid, or allow state that is not restored (--allowNonRestoredState)", operatorName(ref))
 			case target != nil && isKeyed && target.MaxParallelism != int(v.GetMaxParallelism()):
@@ -269,6 +272,19 @@ func operatorName(ref *pb.OperatorRef) string {
 		return fmt.Sprintf("%q (uid %q)", ref.GetName(), ref.GetUid())
 	}
 	return fmt.Sprintf("%q (without a uid, id %x)", ref.GetName(), ref.GetId())
+}
+
+// serviceOf describes an operator of a view or a pushed input, whose UID follows from that name. It is "" for others.
+func serviceOf(ref *pb.OperatorRef) string {
+	kind, rest, _ := strings.Cut(ref.GetUid(), ":")
+	name, isIDs := strings.CutSuffix(rest, ":ids")
+	switch {
+	case kind == "input" && isIDs:
+		return fmt.Sprintf("input.Distinct %q", name)
+	case rest != "" && (kind == "input" || kind == "view"):
+		return fmt.Sprintf("%s %q", kind, rest)
+	}
+	return ""
 }
 
 func sourceName(meta *pb.CheckpointMetadata, id core.OperatorID) string {

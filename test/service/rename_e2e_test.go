@@ -60,3 +60,26 @@ func TestLastCheckpointOfAnInputIsNotClaimedWithoutIt(t *testing.T) {
 	orders, spent := openShop(t, client)
 	wantSpent(t, spent, "ann", 2, must(orders.Send(t.Context(), order{"2", "ann", 1})))
 }
+
+func TestRemediesOfARenamedAndOfARepeatedStart(t *testing.T) {
+	s, client, renamed := startShop(t)
+	last := regexp.MustCompile(`run -s (\S+)`).FindStringSubmatch(s.run("cancel", "leaderboard"))[1]
+	out, _ := s.try("run", "-d", "-s", last, renamed)
+	wantText(t, out, `input "orders" (uid "input:orders"), which the job does not have; use that name again`)
+	wantText(t, out, `state of input.Distinct "orders"`)
+	wantText(t, out, `state of view "spent"`)
+
+	s.run("run", "-d", "-s", last, s.example)
+	orders, spent := openShop(t, client)
+	wantSpent(t, spent, "ann", 2, must(orders.Send(t.Context(), order{"2", "ann", 1})))
+	// With another directory, the job passes the check of its input's last snapshot, and fails when it claims the name.
+	out, _ = s.try("run", "-Dexecution.checkpointing.dir=file://"+s.dir+"/other", "-s", last, s.example)
+	wantText(t, out, "has that name: choose another")
+	second := regexp.MustCompile(`JobID ([0-9a-f]{32})`).FindStringSubmatch(out)
+	if second == nil {
+		t.Fatalf("no job in %s", out)
+	}
+	if out = s.run("explain", second[1]); strings.Contains(out, "Resume it") {
+		t.Errorf("the first job has later state: %s", out)
+	}
+}

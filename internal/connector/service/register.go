@@ -13,6 +13,14 @@ import (
 	"github.com/flink-go/flink-go/internal/transport/servicewire"
 )
 
+// NameTakenError says that another job has the name of a view or input. Package history knows it by its type's name.
+type NameTakenError struct{ holder servicewire.Owner }
+
+func (e *NameTakenError) Error() string {
+	return fmt.Sprintf("job %q (%s) has that name: choose another, or upgrade or stop that job",
+		e.holder.JobName, e.holder.Job)
+}
+
 // register claims a name for the job, and stores the entry of a subtask below it.
 func register(ctx context.Context, op *operator.Context, name servicewire.Name, r *servicewire.Registration) error {
 	for {
@@ -37,8 +45,7 @@ func registerStep(
 	case claim.Revision == 0:
 		return false, putEntry(ctx, registry, claim, servicewire.Owner{Job: op.Job, JobName: op.JobName})
 	case holder.Job != op.Job:
-		return false, stream.Permanent(fmt.Errorf(
-			"job %q (%s) has that name: choose another, or upgrade or stop that job", holder.JobName, holder.Job))
+		return false, stream.Permanent(&NameTakenError{holder})
 	}
 	var earlier servicewire.Registration
 	subtask, err := readEntry(ctx, registry, name.Entry()+"/"+strconv.Itoa(op.Subtask), &earlier)

@@ -71,6 +71,10 @@ func ServedDirs(c *conf.Config) []string {
 // lostLog is the type of the failure of a source whose database no longer has the changes after the job's state.
 const lostLog = "*dblog.LostError"
 
+// nameTaken is the type of the failure of a job whose view or input belongs to another job. That job is usually an
+// earlier start of the same program, and has later state.
+const nameTaken = "*service.NameTakenError"
+
 // ResumeFrom returns the checkpoint or savepoint with the last state of an ended job, "" if that was not kept. It never
 // returns an older one, from which the job would repeat its output, nor one that its source cannot continue.
 func ResumeFrom(j *scheduler.ArchivedJob) string {
@@ -81,6 +85,9 @@ func ResumeFrom(j *scheduler.ArchivedJob) string {
 		return ""
 	}
 	all := &j.Checkpoints.Statistics
+	if j.Failure != nil && j.Failure.Type == nameTaken && all.Latest.Completed == nil && all.Latest.Savepoint == nil {
+		return ""
+	}
 	if j.Status == core.JobFinished {
 		if s := all.Latest.Savepoint; s != nil && s.Kind == string(checkpoint.Stop) {
 			return s.Path

@@ -199,6 +199,20 @@ func TestResumeFromNamesTheLastStateOrNone(t *testing.T) {
 	}
 }
 
+func TestJobWhoseNameIsTakenResumesOnlyFromItsOwnSnapshot(t *testing.T) {
+	j := &scheduler.ArchivedJob{Status: core.JobFailed, Checkpoints: new(scheduler.ArchivedCheckpoints)}
+	j.Failure = &scheduler.FailureInfo{Type: nameTaken}
+	latest := &j.Checkpoints.Statistics.Latest
+	latest.Restored = &core.RestoredCheckpoint{ID: 3, Path: "submitted"}
+	if got := ResumeFrom(j); got != "" {
+		t.Errorf("got %q, which the job that has the name may have left behind", got)
+	}
+	latest.Savepoint = &core.CheckpointStats{ID: 4, Path: "own"}
+	if got := ResumeFrom(j); got != "own" {
+		t.Errorf("got %q, want the job's savepoint", got)
+	}
+}
+
 func TestDirectories(t *testing.T) {
 	c, err := conf.Load("", nil, []string{
 		"execution.checkpointing.dir=s3://b/c/?region=x",
