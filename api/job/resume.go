@@ -52,6 +52,9 @@ func (r *role) openResume(ctx context.Context, registry *storage.Registry, sg *g
 
 // checkInputs does what the JobMaster would, but before any snapshot is pruned, and with a remedy that needs no CLI.
 func (r *role) checkInputs(ctx context.Context, job *graph.JobGraph) (err error) {
+	if err := r.resume.LockInputs(job); err != nil {
+		return err
+	}
 	inputs := r.resume.Inputs(job)
 	var from *checkpoint.Metadata
 	if job.Restore.Path != "" && len(resume.InputsOf(job)) > 0 {

@@ -60,6 +60,20 @@ func TestRenamedJobMustContinueItsInput(t *testing.T) {
 	wantText(t, launch(t, dir, shop).stop(), `name the job "store" again`)
 }
 
+func TestRunningJobKeepsItsInputFromAJobOfAnotherName(t *testing.T) {
+	dir := t.TempDir()
+	g := start(t, dir, shop)
+	orders, _ := openShop(t, g.Client())
+	must(orders.Send(t.Context(), order{"1", "ann", 1}))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err := job.Execute(ctx, "store", func(env *stream.Env) { shop(env.Checkpointing(stream.Every(time.Hour))) },
+		job.Guest(), job.Resume(dir), job.OnReady(func(*job.Running) { cancel() }))
+	wantText(t, err, `another running job has the input "orders"`)
+	wantError(t, g.stop(), job.ErrStopped)
+	sell(t, dir, 2)
+}
+
 func TestJobThatIsRenamedWithItsInputIsWarned(t *testing.T) {
 	dir := t.TempDir()
 	last := sell(t, dir, 1)

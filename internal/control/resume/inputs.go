@@ -189,8 +189,8 @@ func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) strin
 			last.URL, checkpoint.MetadataName)
 	}
 	if last.Job != in.Job.ID && has(dir, ownerName) {
-		advice = "If that job still runs, it has that name, unless an upgrade has removed the input: upgrade it, or " +
-			"choose another name. If it has ended: " + advice
+		advice = "If that job still runs and has that name for an input, upgrade it, or give this program's input " +
+			"another name. If it has ended: " + advice
 	}
 	return advice
 }

@@ -48,6 +48,8 @@ type Run struct {
 
 	storage *storage.Registry
 	lock    *os.File // nil on remote storage, where only the JobMaster's mark excludes other instances
+	// inputLocks exclude a job of another name, which has another directory.
+	inputLocks []*os.File
 }
 
 // Open finds the snapshot that the named job resumes from. It fails if another process runs the job.
@@ -117,8 +119,31 @@ func (r *Run) Inputs(job *graph.JobGraph) Inputs {
 	return Inputs{Storage: r.storage, Root: checkpoint.Below(r.Dir, ".."), Job: job}
 }
 
-// Close releases the directory.
+// LockInputs fails if another process serves one of the job's pushed inputs. Both would acknowledge records, and the
+// next start could continue only one of them.
+func (r *Run) LockInputs(job *graph.JobGraph) error {
+	if r.lock == nil {
+		return nil
+	}
+	root := filepath.Dir(filepath.Dir(r.lock.Name()))
+	for _, name := range InputsOf(job) {
+		f, err := lock(filepath.Join(root, inputFolderPrefix+name))
+		if core.KindOf(err) == core.Conflict {
+			return core.E("", core.Conflict, "", fmt.Errorf("another running job has the input %q and the checkpoint "+
+				"directory %s: stop it, or use another directory or input name", name, root))
+		} else if err != nil {
+			return fmt.Errorf("lock input %q: %w", name, err)
+		}
+		r.inputLocks = append(r.inputLocks, f)
+	}
+	return nil
+}
+
+// Close releases the directory and the inputs.
 func (r *Run) Close() {
+	for _, f := range r.inputLocks {
+		_ = f.Close() // It is empty.
+	}
 	if r.lock != nil {
 		_ = r.lock.Close() // what was written is synced
 	}
