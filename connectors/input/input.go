@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
-	"github.com/flink-go/flink-go/api/stream/state"
 	"github.com/flink-go/flink-go/internal/connector/service"
 	"github.com/flink-go/flink-go/internal/engine/plan"
 )
@@ -20,8 +19,8 @@ import (
 // Checkpoints are the only copy of those records. So the job must take periodic ones, keeps the last when it fails or
 // is canceled, and needs job.Resume if it is embedded.
 //
-// If the records go to stream.EventTime, directly or through filters, the input refuses each one whose time is the zero
-// time.Time or the Unix time 0, even if a filter would drop it. It calls the timestamp function for that, concurrently.
+// If the records go directly to stream.EventTime, the input refuses one whose time is the zero time.Time or the Unix
+// time 0. It calls the timestamp function for that, concurrently.
 //
 // A name has letters, digits, underscores, dots and dashes, and belongs to one job of a cluster. The source's UID is
 // "input:" and the name.
@@ -30,15 +29,18 @@ func From[T any](env *stream.Env, name string) *stream.Stream[T] {
 }
 
 // Distinct is From for records that have an ID. It refuses one whose ID is empty. It acknowledges and drops one whose
-// ID it has passed on within the time to remember, whatever its other fields, so that a retry counts once. That time
-// must be at least a second, and longer than any outage after which a sender retries. id is called concurrently.
+// ID it has passed on within the time to remember, so that a retry counts once. If their other fields differ, the job
+// also warns. The time must be at least a second, and longer than any outage after which a sender retries. id is called
+// concurrently.
 func Distinct[T any](env *stream.Env, name string, id func(T) string, remember time.Duration) *stream.Stream[T] {
 	if remember < time.Second {
 		(*plan.Plan)(env).Fault("input %q remembers IDs for %v: want at least a second", name, remember)
 	}
 	in := &service.Input[T]{Name: name, ID: id, Remembers: remember}
-	records := stream.Distinct(stream.KeyBy(add(env, in), id), state.TTL(remember))
-	in.Timestamps = sync.OnceValue((*plan.Plan)(env).Last().TimestampFunctions)
+	records := service.DropRepeats(stream.KeyBy(add(env, in), id), remember)
+	node := (*plan.Plan)(env).Last()
+	node.Name = "Distinct" // Unlike a name that the program gives, this leaves the UID as its label.
+	in.Timestamps = sync.OnceValue(node.TimestampFunctions)
 	// More subtasks would change the order of the records in a call.
 	return records.Parallelism(1).UID("input:" + name + ":ids")
 }

@@ -118,15 +118,6 @@ func TestRecordWithoutATimeIsRefusedUnlessTheProgramSeesItFirst(t *testing.T) {
 			stream.Discard(all)
 			return all
 		},
-		"Filters": func(env *stream.Env) orders {
-			named := stream.Filter(ordersOf(env), func(o order) bool { return o.Customer != "" })
-			return stream.FilterRef(named, func(o *order) bool { return o.Price >= 0 })
-		},
-		"Filter that would drop it": func(env *stream.Env) orders {
-			all := ordersOf(env)
-			stream.Discard(stream.Filter(all, func(o order) bool { return known[o.Price].IsZero() }))
-			return stream.Filter(all, func(o order) bool { return known[o.Price].After(time.Unix(0, 0)) })
-		},
 		"Map": func(env *stream.Env) orders {
 			return stream.Map(ordersOf(env), func(o order) order { o.Price = cmp.Or(o.Price, 7); return o })
 		},
@@ -169,8 +160,8 @@ func TestEachKindOfMissingTimeIsRefused(t *testing.T) {
 func TestMissingTimeThatTheInputAcceptsIsReported(t *testing.T) {
 	for want, missing := range map[string]time.Time{"Unix time 0": time.Unix(0, 0), "directly after the input": {}} {
 		g := start(t, t.TempDir(), func(env *stream.Env) {
-			mapped := stream.Map(ordersOf(env), func(o order) order { return o })
-			showLast(minutesOf(stream.EventTime(mapped, stream.Timestamps(func(order) time.Time { return missing }))))
+			paid := stream.Filter(ordersOf(env), func(o order) bool { return o.Price > 0 })
+			showLast(minutesOf(stream.EventTime(paid, stream.Timestamps(func(order) time.Time { return missing }))))
 		})
 		in, _ := openShop(t, g.Client())
 		must(in.Send(t.Context(), order{"1", "ann", 5}))

@@ -40,8 +40,8 @@ func (in *Input[T]) Check(record any) error {
 	return in.check(typed)
 }
 
-// check refuses a record without a time, which would be acknowledged and then dropped: as late, or by a filter. Its ID
-// would then make a duplicate of its corrected copy.
+// check refuses a record without a time, which would be acknowledged and then dropped as late. Its ID would then make
+// a duplicate of its corrected copy.
 func (in *Input[T]) check(record T) error {
 	if in.ID != nil && in.ID(record) == "" {
 		return errors.New("has no ID")

@@ -17,6 +17,7 @@ const (
 	LateFuture Reason = "late-future" // behind a watermark that is far ahead of the wall clock
 	Unfired    Reason = "unfired"     // their window ended before its trigger fired for them
 	Unassigned Reason = "unassigned"  // they belong to no window
+	ReusedID   Reason = "reused-id"   // a pushed input has had another record with their ID
 	Failed     Reason = "failed"      // a function failed, and the error policy is Skip
 	Malformed  Reason = "malformed"   // a source could not decode them, and is set to skip
 	Missing    Reason = "missing"     // the upstream system no longer had them
@@ -39,6 +40,8 @@ var dropTexts = map[Reason]struct{ what, cause string }{
 		"EarlyTrigger also fires at the end"},
 	Unassigned: {"dropped %d record%s outside all windows",
 		"the slide is larger than the window size, or the assigner returned no window"},
+	ReusedID: {"dropped %d record%s with the ID of a different record", "two records share an ID, a corrected copy " +
+		"has kept its ID, or a retry has changed a field: give each new or corrected record a new ID"},
 	Failed:    {"skipped %d failed record%s", "its function failed and its error policy is Skip"},
 	Malformed: {"skipped %d malformed record%s", "the input could not be decoded and the source is set to skip"},
 	Missing:   {"missed up to %d record%s", "they were discarded upstream while this job was slow or disconnected"},

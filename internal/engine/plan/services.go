@@ -82,15 +82,16 @@ func (p *Plan) SetInputCheck(name string, check func(record any) error) {
 // InputCheck returns the function of SetInputCheck, or nil.
 func (p *Plan) InputCheck(name string) func(record any) error { return p.services.checks[name] }
 
-// TimestampFunctions returns those of the program's functions that give the records of n their event time, with only
-// filters before them. The program must be complete.
+// TimestampFunctions returns those of the program's functions that give the records of n their event time, with no
+// operator before them. Even a filter may need a record that has no time, and only its own task may call it. The
+// program must be complete.
 func (n *Node) TimestampFunctions() (functions []any) {
 	if n.strategy != nil {
 		return []any{n.strategy.Function}
 	}
 	for _, next := range n.plan.nodes {
 		reads := slices.ContainsFunc(next.Inputs, func(e graph.StreamEdge) bool { return e.Source.Index == n.Index })
-		if reads && (next.Verb == eventTimeVerb || next.Verb == "Filter") {
+		if reads && next.Verb == eventTimeVerb {
 			functions = append(functions, next.TimestampFunctions()...)
 		}
 	}
