@@ -69,7 +69,8 @@ func TestGeneratedEventsCountOnceOrAreReported(t *testing.T) {
 				}
 				for name, want := range counts {
 					counted := must(service.OpenView[string, int64](t.Context(), g.Client(), name))
-					if row := must(counted.Get(t.Context(), "all", token)); row.Value != want {
+					row := must(counted.Get(t.Context(), "all", token))
+					if row.Value != want {
 						t.Errorf("%d %s, want %d", row.Value, name, want)
 					}
 				}
@@ -125,7 +126,8 @@ func sendOnce[T any](t *testing.T, dir string, record T, id func(T) string) stri
 	})
 	token := must(must(service.OpenInput[T](t.Context(), g.Client(), "events")).Send(t.Context(), record))
 	counted := must(service.OpenView[string, int64](t.Context(), g.Client(), "count"))
-	if row := must(counted.Get(t.Context(), "all", token)); row.Value != 1 {
+	row := must(counted.Get(t.Context(), "all", token))
+	if row.Value != 1 {
 		t.Errorf("the record counts %d times", row.Value)
 	}
 	wantError(t, g.stop(), job.ErrStopped)

@@ -79,7 +79,8 @@ func TestRemediesOfARenamedAndOfARepeatedStart(t *testing.T) {
 	if second == nil {
 		t.Fatalf("no job in %s", out)
 	}
-	if out = s.run("explain", second[1]); strings.Contains(out, "Resume it") {
+	out = s.run("explain", second[1])
+	if strings.Contains(out, "Resume it") {
 		t.Errorf("the first job has later state: %s", out)
 	}
 }
