@@ -26,7 +26,7 @@ func (f *Facts) ago(at int64) time.Duration {
 // since formats the time since an event for a sentence. at is 0 if the event never happened.
 func (f *Facts) since(at int64) string {
 	if at == 0 {
-		return fmt.Sprintf("since the job started %s ago", f.ago(f.started()))
+		return fmt.Sprintf("since the job last started %s ago", f.ago(f.started()))
 	}
 	return "for " + f.ago(at).String()
 }

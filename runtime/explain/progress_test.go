@@ -75,7 +75,7 @@ func TestNoProgress(t *testing.T) {
 		"no publisher": {func(f *Facts) {
 			each(f, func(t *Subtask) { t.InputAt = 0 }, 0)
 			f.Vertices[0].Operators[0].Subscription = &Subscription{Topic: "orders"}
-		}, MissingPublisher, 0, `nothing from topic "orders" since the job started 1m0s ago: no job publishes it`},
+		}, MissingPublisher, 0, `nothing from topic "orders" since the job last started 1m0s ago: no job publishes it`},
 		"a publisher that is gone": {func(f *Facts) {
 			each(f, silence, 0)
 			f.Vertices[0].Operators[0].Subscription = &Subscription{Topic: "orders", Publisher: "shop", PublisherState: "FAILED"}
