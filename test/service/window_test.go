@@ -158,16 +158,21 @@ func TestEachKindOfMissingTimeIsRefused(t *testing.T) {
 }
 
 func TestMissingTimeThatTheInputAcceptsIsReported(t *testing.T) {
+	type orders = *stream.Stream[order]
+	filtered := func(all orders) orders { return stream.Filter(all, func(o order) bool { return o.Price > 0 }) }
+	mapped := func(all orders) orders { return stream.Map(all, func(o order) order { return o }) }
 	for want, missing := range map[string]time.Time{"Unix time 0": time.Unix(0, 0), "directly after the input": {}} {
-		g := start(t, t.TempDir(), func(env *stream.Env) {
-			paid := stream.Filter(ordersOf(env), func(o order) bool { return o.Price > 0 })
-			showLast(minutesOf(stream.EventTime(paid, stream.Timestamps(func(order) time.Time { return missing }))))
-		})
-		in, _ := openShop(t, g.Client())
-		must(in.Send(t.Context(), order{"1", "ann", 5}))
-		wantError(t, g.stop(), job.ErrStopped)
-		wantText(t, &g.log, want)
-		wantText(t, &g.log, "its corrected copy needs a new ID")
+		for _, between := range []func(orders) orders{filtered, mapped} {
+			g := start(t, t.TempDir(), func(env *stream.Env) {
+				timestamps := stream.Timestamps(func(order) time.Time { return missing })
+				showLast(minutesOf(stream.EventTime(between(ordersOf(env)), timestamps)))
+			})
+			in, _ := openShop(t, g.Client())
+			must(in.Send(t.Context(), order{"1", "ann", 5}))
+			wantError(t, g.stop(), job.ErrStopped)
+			wantText(t, &g.log, want)
+			wantText(t, &g.log, "its corrected copy needs a new ID")
+		}
 	}
 }
 

@@ -130,7 +130,8 @@ func (r *Run) LockInputs(job *graph.JobGraph) error {
 		f, err := lock(filepath.Join(root, inputFolderPrefix+name))
 		if core.KindOf(err) == core.Conflict {
 			return core.E("", core.Conflict, "", fmt.Errorf("another running job has the input %q and the checkpoint "+
-				"directory %s: stop it, or use another directory or input name", name, root))
+				"directory %s: stop it. With another directory or input name, this job starts without the records "+
+				"of that input", name, root))
 		} else if err != nil {
 			return fmt.Errorf("lock input %q: %w", name, err)
 		}
