@@ -1,9 +1,6 @@
 package checkpoint
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // RequestSettling asks the tasks of Provisional sources to have their upstream jobs take a checkpoint now.
 type RequestSettling struct{ Tasks []Task }
@@ -26,12 +23,12 @@ func (c *Coordinator) Hurry(now time.Time, after int64) []Effect {
 	return c.takeEffects()
 }
 
-// Remind asks upstream jobs for a checkpoint if a stop or rescale checkpoint only waits to become final. The caller
-// repeats the call while waits is true: an upstream job that restarts forgets the request, and a source paused at the
-// barrier learns of a rollback only through this request.
+// Remind asks upstream jobs for a checkpoint if a savepoint or the checkpoint of a rescale only waits to become final.
+// The caller repeats the call while waits is true: an upstream job that restarts forgets the request, and a source
+// paused at the barrier learns of a rollback only through this request.
 func (c *Coordinator) Remind(now time.Time, checkpoint int64) (effects []Effect, waits bool) {
 	p := c.find(checkpoint)
-	if p == nil || !p.written || !p.stops() && !slices.ContainsFunc(p.requests, (*operation).final) || c.isSettled(p.id) {
+	if p == nil || !p.written || !c.needsFinality(p) || c.isSettled(p.id) {
 		return nil, false
 	}
 	c.advanceClock(now)

@@ -52,6 +52,7 @@ func TestStopRemindsUpstreamJobsUntilItIsSettled(t *testing.T) {
 	for name, r := range map[string]Request{
 		"halt": {Kind: Periodic, Halt: true}, "full": {Kind: Periodic, Full: true},
 		"stop": {Kind: Stop, Folder: "mem://savepoint"}, "periodic": {Kind: Periodic},
+		"savepoint": {Kind: Savepoint, Folder: "mem://savepoint"},
 	} {
 		x := newFixture(t, settings(func(*Settings) {}))
 		x.job.Vertices[0].Operators[0].Provisional = true
