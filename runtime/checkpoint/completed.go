@@ -30,19 +30,19 @@ type Completed struct {
 func (c *Completed) StopsJob() bool { return c.Kind.Stops() && len(c.Triggers) > 0 }
 
 // store keeps a job's completed checkpoints, oldest first: all that are not final yet, and the newest `retained` final
-// ones that the job owns. It also holds at most one foreign checkpoint, until a newer checkpoint is final. Side effects
-// were committed with the foreign one, so restoring an earlier checkpoint would repeat them.
+// ones that the job owns. It also holds each foreign checkpoint until a newer checkpoint is final. Side effects may
+// have been committed with a foreign one, so restoring an earlier checkpoint would repeat them.
 type store struct {
 	retained int
 	own      []*Completed
-	foreign  *Completed
+	foreign  []*Completed
 }
 
 // latest returns the checkpoint to restore after a failure, or nil if the job restarts without state.
 func (s *store) latest() *Completed {
-	n := len(s.own)
-	if s.foreign != nil && (n == 0 || s.own[n-1].ID <= s.foreign.ID) {
-		return s.foreign
+	n, f := len(s.own), len(s.foreign)
+	if f > 0 && (n == 0 || s.own[n-1].ID <= s.foreign[f-1].ID) {
+		return s.foreign[f-1]
 	}
 	if n > 0 {
 		return s.own[n-1]
@@ -52,12 +52,10 @@ func (s *store) latest() *Completed {
 
 // add adds the newest checkpoint and returns those that it subsumes. final is the ID of the latest final checkpoint.
 func (s *store) add(c *Completed, final int64) (subsumed []*Completed) {
+	s.foreign = slices.DeleteFunc(s.foreign, func(old *Completed) bool { return old.ID < final })
 	if c.Foreign {
-		s.foreign = c
+		s.foreign = append(s.foreign, c)
 		return nil
-	}
-	if s.foreign != nil && s.foreign.ID < final {
-		s.foreign = nil
 	}
 	s.own = append(s.own, c)
 	waiting := 0 // checkpoints that are not final yet
@@ -82,7 +80,7 @@ func (s *store) ids() []int64 {
 	return ids
 }
 
-func (s *store) clone() store { return store{s.retained, slices.Clone(s.own), s.foreign} }
+func (s *store) clone() store { return store{s.retained, slices.Clone(s.own), slices.Clone(s.foreign)} }
 
 // lowest returns the ID of the oldest checkpoint whose files must be kept.
 func (s *store) lowest() int64 {

@@ -149,7 +149,7 @@ func (c *Coordinator) register(from Completed, shared []string) {
 	}
 	c.store.add(&from, c.final.latest)
 	names := namesIn(c.cfg.Folder, from.Folder)
-	c.forceFull = from.Foreign || names.dir == ""
+	c.forceFull = !c.sharesWith(&from)
 	newest := from.ID
 	if from.Foreign {
 		newest = forever
@@ -158,6 +158,12 @@ func (c *Coordinator) register(from Completed, shared []string) {
 		c.shared.use(names.of(file), newest)
 	}
 	c.sweep.wanted = true
+}
+
+// sharesWith reports whether the next checkpoint may refer to the files of a restored one.
+func (c *Coordinator) sharesWith(restored *Completed) bool {
+	_, inside := below(c.cfg.Folder, restored.Folder)
+	return inside && !restored.Foreign
 }
 
 // Recovered records in the statistics that tasks restart from the latest checkpoint.
@@ -280,10 +286,12 @@ func (c *Coordinator) Ended(now time.Time, status core.JobStatus) []Effect {
 		}
 		c.ops.finish(op, c.now, op.Location, failure)
 	}
+	retains := c.cfg.Settings.Retention.Keeps(status) || c.restoreFailed
+	c.handOnFallbacks(retains)          // This comes first, because the next job may start at once.
 	for _, id := range c.abortedOrder { // tasks may have written files after the abort
 		c.emit(Discard{c.aborted[id]})
 	}
-	if !c.cfg.Settings.Retention.Keeps(status) && !c.restoreFailed {
+	if !retains {
 		for _, own := range c.store.own {
 			c.discard(own)
 		}

@@ -60,6 +60,12 @@ type ListShared struct{ Kept []int64 }
 // Clean empties the folder of a job that has ended, except for the Kept checkpoints and the files they refer to.
 type Clean struct{ Kept []int64 }
 
+// KeepFallback stores a Fallback when the job has ended.
+type KeepFallback struct{ Fallback }
+
+// DropFallback removes the Fallback of the final checkpoint in Folder, if it has one.
+type DropFallback struct{ Folder string }
+
 // GoBack restarts all tasks from an earlier checkpoint, now the latest, because an upstream job rolled back records
 // that this job had read. It bypasses the restart strategy. Sources is that checkpoint's split assigner state.
 type GoBack struct {
@@ -86,6 +92,8 @@ func (Discard) effect()         {}
 func (DeleteFiles) effect()     {}
 func (ListShared) effect()      {}
 func (Clean) effect()           {}
+func (KeepFallback) effect()    {}
+func (DropFallback) effect()    {}
 func (GoBack) effect()          {}
 func (Restart) effect()         {}
 func (FailJob) effect()         {}

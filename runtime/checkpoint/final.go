@@ -238,10 +238,11 @@ func (c *Coordinator) rollBack() {
 	c.steady = false
 	c.interrupted(cause)
 	forgotten := c.store.cut(v.after)
-	c.stats.rolledBack(forgotten, c.store.latest(), c.final.latest)
+	c.stats.rolledBack(forgotten, c.store.latest(), c.final.latest, c.now)
 	back := GoBack{Cause: cause}
 	if l := c.store.latest(); l != nil {
 		back.Sources = l.Sources
+		c.forceFull = c.forceFull || !c.sharesWith(l)
 	}
 	if c.pointers.enabled() && len(forgotten) > 0 {
 		c.pointers.finished = nil // unknown for an earlier checkpoint; a new JobMaster finds out for itself
@@ -252,30 +253,47 @@ func (c *Coordinator) rollBack() {
 	c.emit(back)
 }
 
-// discardAll deletes invalidated checkpoints, once no stored pointer refers to them.
+// discardAll deletes the invalidated checkpoints that the job owns, once no stored pointer refers to them.
 func (c *Coordinator) discardAll(all []*Completed) {
 	for _, done := range all {
-		c.discard(done)
+		if !done.Foreign {
+			c.discard(done)
+		}
+	}
+}
+
+// handOnFallbacks tells the job that continues from a retained checkpoint how far it may roll back.
+func (c *Coordinator) handOnFallbacks(retains bool) {
+	if !c.final.provisional() {
+		return
+	}
+	var previous *Completed
+	for _, done := range c.store.all() {
+		_, inside := below(c.cfg.Folder, done.Folder)
+		switch {
+		case done.ID < c.final.latest:
+			continue
+		case done.Kind.Savepoint() || !retains && !done.Foreign:
+		case done.ID == c.final.latest: // It may not have been final when the job before this one ended.
+			c.emit(DropFallback{done.Folder})
+		case inside && previous != nil:
+			c.emit(KeepFallback{Fallback{Of: done.Folder, Path: previous.Folder, Owned: !previous.Foreign}})
+		}
+		previous = done
 	}
 }
 
 // all returns the complete checkpoints, the oldest first.
 func (s *store) all() []*Completed {
-	all := slices.Clone(s.own)
-	if s.foreign != nil {
-		all = append(all, s.foreign)
-		slices.SortStableFunc(all, func(a, b *Completed) int { return cmp.Compare(a.ID, b.ID) })
-	}
+	all := slices.Concat(s.own, s.foreign)
+	slices.SortStableFunc(all, func(a, b *Completed) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
 
-// cut removes and returns the job's own checkpoints later than after. A foreign one is final or predates the job.
+// cut removes and returns the checkpoints later than after.
 func (s *store) cut(after int64) (gone []*Completed) {
-	i := slices.IndexFunc(s.own, func(c *Completed) bool { return c.ID > after })
-	if i < 0 {
-		return nil
-	}
-	gone = slices.Clone(s.own[i:])
-	s.own = slices.Clone(s.own[:i])
+	isLater := func(c *Completed) bool { return c.ID > after }
+	gone = slices.DeleteFunc(s.all(), func(c *Completed) bool { return !isLater(c) })
+	s.own, s.foreign = slices.DeleteFunc(s.own, isLater), slices.DeleteFunc(s.foreign, isLater)
 	return gone
 }

@@ -14,7 +14,12 @@ const FinalName = "_final"
 
 // MarkFinal writes that file, unless the checkpoint has been removed.
 func MarkFinal(ctx context.Context, folder *storage.Folder) error {
-	unwritten := folder.Put(ctx, FinalName, nil)
+	return addFile(ctx, folder, FinalName, nil)
+}
+
+// addFile writes a file into a complete checkpoint, which may be removed at the same time.
+func addFile(ctx context.Context, folder *storage.Folder, name string, content []byte) error {
+	unwritten := folder.Put(ctx, name, content)
 	metadata, err := folder.Open(ctx, MetadataName)
 	switch {
 	case errors.Is(err, fs.ErrNotExist): // Nothing else would delete the file.

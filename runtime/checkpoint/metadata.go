@@ -320,7 +320,7 @@ func Remove(ctx context.Context, folder *storage.Folder) error {
 	foreign := false
 	var errs []error
 	for _, e := range entries {
-		if e.Dir || !statefile.IsName(e.Name) && e.Name != FinalName {
+		if e.Dir || !statefile.IsName(e.Name) && e.Name != FinalName && e.Name != fallbackName {
 			foreign = true
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 func (c *Coordinator) obsolete(kept store, invalidated []*Completed) (gone []*pb.CheckpointPointer) {
 	for _, old := range slices.Concat(c.store.own, invalidated) {
 		_, inside := below(c.cfg.Folder, old.Folder)
-		if !inside && !slices.Contains(kept.own, old) {
+		if !inside && !old.Foreign && !slices.Contains(kept.own, old) {
 			gone = append(gone, &pb.CheckpointPointer{Checkpoint: old.ID, Folder: old.Folder, AtMillis: old.At})
 		}
 	}

@@ -134,10 +134,13 @@ func (s *statistics) discarded(id int64) {
 
 // rolledBack takes checkpoints that are gone out of the latest ones, from which users and tables resume. to is the one
 // that remains, or nil. final is the ID of the latest final checkpoint.
-func (s *statistics) rolledBack(gone []*Completed, to *Completed, final int64) {
+func (s *statistics) rolledBack(gone []*Completed, to *Completed, final int64, now time.Time) {
 	isGone := func(id int64) bool { return slices.ContainsFunc(gone, func(c *Completed) bool { return c.ID == id }) }
 	if s.restored != nil && isGone(s.restored.ID) {
 		s.restored = nil
+		if to != nil { // The job may end before its tasks restart.
+			s.restored = restoredOf(to, now.UnixMilli())
+		}
 	}
 	if s.latest.completed == nil || !isGone(s.latest.completed.ID) {
 		return
@@ -164,7 +167,11 @@ func (s *statistics) known() []*core.CheckpointStats {
 
 func (s *statistics) restoredFrom(c *Completed, now time.Time) {
 	s.counts.restored++
-	s.restored = &core.RestoredCheckpoint{ID: c.ID, At: now.UnixMilli(), Savepoint: c.Kind.Savepoint(), Path: c.Folder}
+	s.restored = restoredOf(c, now.UnixMilli())
+}
+
+func restoredOf(c *Completed, at int64) *core.RestoredCheckpoint {
+	return &core.RestoredCheckpoint{ID: c.ID, At: at, Savepoint: c.Kind.Savepoint(), Path: c.Folder}
 }
 
 // brief copies c without its subtasks. live updates the copy if the checkpoint is still in progress.

@@ -67,7 +67,7 @@ func (c *Coordinator) operationOf(l *Completed) *operation {
 // addInherited adds a previous JobMaster's checkpoint to the statistics, and restores the status of its requests.
 func (c *Coordinator) addInherited(from *Completed) {
 	if len(from.Triggers) == 0 && from.Folder != Below(c.cfg.Folder, fmt.Sprintf("chk-%d", from.ID)) { // the job was started from it
-		c.stats.restored = &core.RestoredCheckpoint{ID: from.ID, At: from.At, Savepoint: from.Kind.Savepoint(), Path: from.Folder}
+		c.stats.restored = restoredOf(from, from.At)
 		return
 	}
 	c.stats.addInherited(from)

@@ -276,6 +276,10 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 		if c.folder != "" {
 			c.delete(deletion{what: c.folder, do: func(ctx context.Context) error { return c.clean(ctx, e.Kept) }})
 		}
+	case checkpoint.KeepFallback:
+		c.keepFallback(e.Fallback)
+	case checkpoint.DropFallback:
+		c.dropFallback(e.Folder)
 	case checkpoint.RequestSettling:
 		c.requestSettling(e)
 	case checkpoint.SendEpoch:

@@ -3,48 +3,89 @@ package jobmaster
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
 
-// fallback is a snapshot of graph.JobGraph.Fallbacks.
+// fallback is a snapshot that the job can roll back to, and that is older than the one it starts from.
 type fallback struct {
 	meta  *checkpoint.Metadata
 	claim bool
 }
 
-// readFallbacks reads the snapshots older than the one that the job starts from, newest first. It stops at the first
-// that cannot be restored: that one may have been final, and rolling back past it would repeat committed output.
-func (c *checkpoints) readFallbacks(ctx context.Context, before int64) (all []fallback) {
+// readFallbacks reads the fallbacks of start, newest first. It stops at the first that cannot be restored: that one may
+// have been final, and rolling back past it would repeat committed output.
+func (c *checkpoints) readFallbacks(ctx context.Context, start *checkpoint.Metadata) (all []fallback) {
 	job := *c.m.cfg.Job
+	if !slices.ContainsFunc(job.Vertices, hasProvisionalSource) {
+		return nil
+	}
 	job.Config.StateBackend = cmp.Or(job.Config.StateBackend, c.m.cfg.StateBackend)
-	for _, from := range job.Fallbacks {
-		if from.Path == "" {
-			break
-		}
+	for later := (fallback{start, c.plan.Restore.Claim}); ; later = all[len(all)-1] {
+		var from graph.Restore
 		var meta *checkpoint.Metadata
 		err := retryStorage(ctx, c.startRetryPolicy(), func() (err error) {
+			if from, err = c.fallbackOf(ctx, later, len(all)); err != nil || from.Path == "" {
+				return err
+			}
 			if meta, err = checkpoint.Read(ctx, c.storage, from.Path, c.roots()...); err != nil {
 				return err
 			}
 			return meta.CheckFiles(ctx)
 		})
-		if err == nil {
+		if err == nil && meta != nil && !job.Dormant {
 			err = checkpoint.Match(meta.CheckpointMetadata, &job, from.AllowNonRestored)
 		}
 		if err != nil {
 			c.m.log.Info("the job cannot roll back to an earlier snapshot", "folder", from.Path, keyCause, err)
-			break
+			return all
 		}
-		if meta.GetCheckpoint() >= before { // the snapshot is not part of this job's history
-			break
+		if meta == nil || meta.GetCheckpoint() >= later.meta.GetCheckpoint() { // That is not of this job's history.
+			return all
 		}
-		all, before = append(all, fallback{meta, from.Claim}), meta.GetCheckpoint()
+		all = append(all, fallback{meta, from.Claim})
 	}
-	return all
+}
+
+// fallbackOf returns the snapshot before later, which is the nth fallback. Its path is empty if there is none.
+func (c *checkpoints) fallbackOf(ctx context.Context, later fallback, n int) (graph.Restore, error) {
+	job := c.m.cfg.Job
+	if n < len(job.Fallbacks) {
+		return job.Fallbacks[n], nil
+	} else if c.m.cfg.Resumes { // Its checkpoints say themselves whether they are final.
+		return graph.Restore{}, nil
+	}
+	f, err := checkpoint.ReadFallback(ctx, c.storage, later.meta.URL)
+	if err != nil || f.Path == "" {
+		return graph.Restore{}, err
+	}
+	if !f.IsIn(c.settings.Directory, c.settings.SavepointDir) { // The cluster may forbid other locations.
+		return graph.Restore{}, core.E("", core.Invalid, "",
+			fmt.Errorf("%s is outside the job's directories for checkpoints and savepoints", f.Path))
+	}
+	from := job.Restore
+	from.Path, from.Claim = f.Path, later.claim && f.Owned
+	return from, nil
+}
+
+// keepFallback is not needed in a job that resumes; see markFinal.
+func (c *checkpoints) keepFallback(f checkpoint.Fallback) {
+	if !c.m.cfg.Resumes {
+		c.delete(deletion{what: "the fallback of " + f.Of, do: func(ctx context.Context) error {
+			return f.Write(ctx, c.storage)
+		}})
+	}
+}
+
+func (c *checkpoints) dropFallback(folder string) {
+	c.delete(deletion{what: "the fallback of " + folder, do: func(ctx context.Context) error {
+		return checkpoint.RemoveFallback(ctx, c.storage, folder)
+	}})
 }
 
 func (c *checkpoints) registerFallbacks(all []fallback) {

@@ -144,7 +144,7 @@ func (c *checkpoints) readState(ctx context.Context, found *startState) (err err
 		found.meta, err = c.read(ctx, c.plan.Restore)
 	case jobstart.Snapshot:
 		if found.meta, err = c.read(ctx, c.plan.Restore); err == nil {
-			found.fallbacks = c.readFallbacks(ctx, found.meta.GetCheckpoint())
+			found.fallbacks = c.readFallbacks(ctx, found.meta)
 		}
 	}
 	return err

@@ -115,7 +115,8 @@ func (s *Service) observeCheckpoints(ctx context.Context, r catalog.Run, j *job)
 		if c == nil || c.Path == nil {
 			continue
 		}
-		if !c.Savepoint {
+		// After a rollback it may be one of an earlier job, whose directory will not have the next ones.
+		if !c.Savepoint && (j.status.Terminal() || r.From == "" || isOf(r.Job, *c.Path)) {
 			j.checkpoint, j.directory = *c.Path, folderOf(*c.Path)
 		}
 		if c.ID > newest {
@@ -123,10 +124,19 @@ func (s *Service) observeCheckpoints(ctx context.Context, r catalog.Run, j *job)
 			j.asOf, j.provisional = c.Trigger, c.Final != nil && !*c.Final
 		}
 	}
-	if c := all.Latest.Restored; newest == 0 && c != nil && path.Base(folderOf(c.Path)) == r.Job.String() {
+	c := all.Latest.Restored
+	switch {
+	case newest > 0 || c == nil:
+	case isOf(r.Job, c.Path):
 		j.directory = folderOf(c.Path)
 		if j.status.Terminal() && !c.Savepoint { // The directory may also have one that was never completed.
 			j.latest = c.Path
+		}
+	case j.status.Terminal() && j.status != core.JobFinished && r.From != "" && path.Base(c.Path) != path.Base(r.From):
+		// A rollback has taken the job to before its start, and has deleted that checkpoint.
+		j.latest, j.isSavepoint, j.provisional = c.Path, c.Savepoint, !c.Savepoint
+		if !c.Savepoint {
+			j.checkpoint, j.directory = c.Path, folderOf(c.Path)
 		}
 	}
 	if j.status.Terminal() {
@@ -134,6 +144,9 @@ func (s *Service) observeCheckpoints(ctx context.Context, r catalog.Run, j *job)
 	}
 	return nil
 }
+
+// isOf reports whether a snapshot lies in the directory of a job.
+func isOf(job core.JobID, snapshot string) bool { return path.Base(folderOf(snapshot)) == job.String() }
 
 // observeStorage looks for the checkpoints of a job that does not run. Its statistics may lack them, since those begin
 // again with a leader or a version.
