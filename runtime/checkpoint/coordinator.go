@@ -58,6 +58,10 @@ type Coordinator struct {
 	store             store
 	pointers          pointers
 	final             finality
+	refilled          int64 // see Refilled
+	restoresRefill    bool
+	inherited         []*Completed // registered and not final yet, so they may have a Fallback
+	startedFrom       string       // URL of the newest registered snapshot that is not the job's own checkpoint
 	shared            sharedFiles
 	sweep             sweep
 	failures          failures
@@ -150,6 +154,12 @@ func (c *Coordinator) register(from Completed, shared []string) {
 	c.store.add(&from, c.final.latest)
 	names := namesIn(c.cfg.Folder, from.Folder)
 	c.forceFull = !c.sharesWith(&from)
+	if c.forceFull {
+		c.startedFrom = from.Folder
+	}
+	if from.ID > c.final.latest && !from.Kind.Savepoint() {
+		c.inherited = append(c.inherited, &from)
+	}
 	newest := from.ID
 	if from.Foreign {
 		newest = forever
@@ -286,12 +296,10 @@ func (c *Coordinator) Ended(now time.Time, status core.JobStatus) []Effect {
 		}
 		c.ops.finish(op, c.now, op.Location, failure)
 	}
-	retains := c.cfg.Settings.Retention.Keeps(status) || c.restoreFailed
-	c.handOnFallbacks(retains)          // This comes first, because the next job may start at once.
 	for _, id := range c.abortedOrder { // tasks may have written files after the abort
 		c.emit(Discard{c.aborted[id]})
 	}
-	if !retains {
+	if !c.cfg.Settings.Retention.Keeps(status) && !c.restoreFailed {
 		for _, own := range c.store.own {
 			c.discard(own)
 		}

@@ -60,9 +60,6 @@ type ListShared struct{ Kept []int64 }
 // Clean empties the folder of a job that has ended, except for the Kept checkpoints and the files they refer to.
 type Clean struct{ Kept []int64 }
 
-// KeepFallback stores a Fallback when the job has ended.
-type KeepFallback struct{ Fallback }
-
 // DropFallback removes the Fallback of the final checkpoint in Folder, if it has one.
 type DropFallback struct{ Folder string }
 
@@ -92,7 +89,6 @@ func (Discard) effect()         {}
 func (DeleteFiles) effect()     {}
 func (ListShared) effect()      {}
 func (Clean) effect()           {}
-func (KeepFallback) effect()    {}
 func (DropFallback) effect()    {}
 func (GoBack) effect()          {}
 func (Restart) effect()         {}

@@ -1,9 +1,12 @@
 package checkpoint
 
 import (
+	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
@@ -42,5 +45,65 @@ func TestReadFallback(t *testing.T) {
 	refuses(at, "null")
 	for n := range len(whole) {
 		refuses(at, whole[:n])
+	}
+}
+
+// inherit returns a subscriber that has started from checkpoint 4 of another job, and may go back to checkpoint 3. Its
+// graph does not name them, as after an upgrade.
+func inherit(t *testing.T) *fixture {
+	t.Helper()
+	x := newFixture(t, settings(func(*Settings) {}))
+	x.job.Vertices[0].Operators[0].Provisional = true
+	x.c = New(x.c.cfg)
+	x.c.Fallback(Completed{ID: 3, Kind: Periodic, Folder: "mem://earlier/chk-3", Foreign: true}, nil)
+	x.c.Restored(x.now, Completed{ID: 4, Kind: Periodic, Folder: "mem://earlier/chk-4", Foreign: true}, nil)
+	x.c.Follow(x.now, true, nil)
+	return x
+}
+
+func (x *fixture) rollsBackTo(after int64) bool {
+	return slices.ContainsFunc(x.c.Void(x.now, Task{0, 0, 0}, after), func(e Effect) bool {
+		_, is := e.(GoBack)
+		return is
+	})
+}
+
+func TestUpgradedJobDoesNotRollBackToNoState(t *testing.T) {
+	for after := range int64(4) {
+		if inherit(t).rollsBackTo(after) != (after == 3) {
+			t.Errorf("a rollback to checkpoint %d has the wrong outcome", after)
+		}
+	}
+}
+
+func TestNoRollbackUndoesARefill(t *testing.T) {
+	for name, c := range map[string]struct {
+		completes, movesAgain bool
+		earliest              int64 // to which the job can roll back
+	}{
+		"on trial":     {false, false, 4},
+		"failed trial": {false, true, 3},
+		"passed trial": {true, false, 4},
+		"next graph":   {true, true, 5},
+	} {
+		for after := int64(3); after <= 4; after++ {
+			t.Run(fmt.Sprint(name, " ", after), func(t *testing.T) {
+				x := inherit(t)
+				x.c.Refilled(4)
+				if c.completes {
+					x.after(10*time.Second, "trigger 5: source0 source1")
+					x.write(5)
+				}
+				if c.movesAgain {
+					x.c.Refilled(0)
+				}
+				if len(x.c.Fallbacks()) > 0 {
+					t.Errorf("the next job may go back by %v", x.c.Fallbacks())
+				}
+				if x.rollsBackTo(after) != (after >= c.earliest) {
+					t.Error("the rollback has the wrong outcome")
+				}
+			})
+		}
 	}
 }

@@ -120,6 +120,10 @@ func (c *Coordinator) settle() {
 // markFinal marks a completed checkpoint, and all earlier ones, as final.
 func (c *Coordinator) markFinal(checkpoint int64) {
 	c.final.latest = checkpoint
+	for len(c.inherited) > 0 && c.inherited[0].ID <= checkpoint {
+		c.emit(DropFallback{c.inherited[0].Folder})
+		c.inherited = c.inherited[1:]
+	}
 	for _, w := range c.waiting {
 		switch {
 		case w.checkpoint == 0 || w.checkpoint > checkpoint:
@@ -222,10 +226,15 @@ func (c *Coordinator) rollBack() {
 	fails := func(why string) {
 		c.emit(FailJob{core.E("roll back to an earlier checkpoint", core.Invalid, c.cfg.Job.ID.String(), errors.New(why))})
 	}
-	switch restored := c.cfg.Job.Restore.Path; {
+	restored := cmp.Or(c.cfg.Job.Restore.Path, c.startedFrom) // An upgrade removes the path from the graph.
+	switch {
 	case v.after < c.final.latest:
 		fails(fmt.Sprintf("%s has read records that were rolled back upstream since checkpoint %d, but checkpoint %d is final: its effects are committed",
 			source, v.after, c.final.latest))
+		return
+	case len(kept) > 0 && c.precedesRefill(kept[len(kept)-1]):
+		fails(source + " has read records that were rolled back upstream, and all checkpoints without them have " +
+			"the state from before the last refill: refill the job again")
 		return
 	case len(kept) == 0 && restored != "" && (v.after > 0 || !slices.Contains(c.cfg.Job.Fallbacks, graph.Restore{})):
 		fails(fmt.Sprintf("the job was started from %s, before which %s had read records that were rolled back "+
@@ -238,6 +247,7 @@ func (c *Coordinator) rollBack() {
 	c.steady = false
 	c.interrupted(cause)
 	forgotten := c.store.cut(v.after)
+	c.inherited = slices.DeleteFunc(c.inherited, func(done *Completed) bool { return done.ID > v.after })
 	c.stats.rolledBack(forgotten, c.store.latest(), c.final.latest, c.now)
 	back := GoBack{Cause: cause}
 	if l := c.store.latest(); l != nil {
@@ -262,25 +272,31 @@ func (c *Coordinator) discardAll(all []*Completed) {
 	}
 }
 
-// handOnFallbacks tells the job that continues from a retained checkpoint how far it may roll back.
-func (c *Coordinator) handOnFallbacks(retains bool) {
-	if !c.final.provisional() {
-		return
+// Refilled is called for each graph that Move installs. The graph restores a refill's state in place of the checkpoint
+// with this ID, which is 0 without a refill.
+func (c *Coordinator) Refilled(checkpoint int64) {
+	latest := c.store.latest()
+	if checkpoint > 0 || latest == nil || latest.ID <= c.refilled { // Without a later one, that refill has failed.
+		c.refilled = checkpoint
 	}
-	var previous *Completed
-	for _, done := range c.store.all() {
-		_, inside := below(c.cfg.Folder, done.Folder)
-		switch {
-		case done.ID < c.final.latest:
-			continue
-		case done.Kind.Savepoint() || !retains && !done.Foreign:
-		case done.ID == c.final.latest: // It may not have been final when the job before this one ended.
-			c.emit(DropFallback{done.Folder})
-		case inside && previous != nil:
-			c.emit(KeepFallback{Fallback{Of: done.Folder, Path: previous.Folder, Owned: !previous.Foreign}})
+	c.restoresRefill = checkpoint > 0
+}
+
+// precedesRefill reports whether tasks would restore state from a checkpoint that a refill has replaced.
+func (c *Coordinator) precedesRefill(done *Completed) bool {
+	return done.ID < c.refilled || done.ID == c.refilled && !c.restoresRefill
+}
+
+// Fallbacks returns how far the next job may roll back from the checkpoints that an ended job retains.
+func (c *Coordinator) Fallbacks() (all []Fallback) {
+	kept := c.store.all()
+	for i := 1; i < len(kept); i++ {
+		previous, done := kept[i-1], kept[i]
+		if previous.ID >= c.final.latest && previous.ID > c.refilled && c.sharesWith(done) {
+			all = append(all, Fallback{Of: done.Folder, Path: previous.Folder, Owned: !previous.Foreign})
 		}
-		previous = done
 	}
+	return all
 }
 
 // all returns the complete checkpoints, the oldest first.

@@ -63,6 +63,7 @@ type checkpoints struct {
 	jobEnded   bool                      // the job has ended
 	deletes    []deletion                // queued deletions
 	deleting   []*deletion               // deletions in progress
+	handedOn   chan struct{}             // see handOnFallbacks; nil if there are none
 	cleaned    func()                    // set when the job ends; called once no deletion is left
 }
 
@@ -83,6 +84,7 @@ func newCheckpoints(m *JobMaster) (*checkpoints, error) {
 	}
 	if c.core != nil { // It is inherited.
 		c.core.Move(job, c.subtasks, m.snapshotSources)
+		c.core.Refilled(m.seat.Replaced.ID)
 		c.core.Reconfigure(c.settings, cmp.Or(job.Config.StateBackend, m.cfg.StateBackend))
 		if m.seat.Terms.Upgrade { // the trial of an upgrade must process some records before its first checkpoint
 			c.core.Postpone()
@@ -276,8 +278,6 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 		if c.folder != "" {
 			c.delete(deletion{what: c.folder, do: func(ctx context.Context) error { return c.clean(ctx, e.Kept) }})
 		}
-	case checkpoint.KeepFallback:
-		c.keepFallback(e.Fallback)
 	case checkpoint.DropFallback:
 		c.dropFallback(e.Folder)
 	case checkpoint.RequestSettling:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/rpc"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
@@ -73,12 +74,42 @@ func (c *checkpoints) fallbackOf(ctx context.Context, later fallback, n int) (gr
 	return from, nil
 }
 
-// keepFallback is not needed in a job that resumes; see markFinal.
-func (c *checkpoints) keepFallback(f checkpoint.Fallback) {
-	if !c.m.cfg.Resumes {
-		c.delete(deletion{what: "the fallback of " + f.Of, do: func(ctx context.Context) error {
-			return f.Write(ctx, c.storage)
-		}})
+// handOnFallbacks stores those of an ended job. One that resumes needs none; see markFinal.
+func (c *checkpoints) handOnFallbacks() {
+	all := c.core.Fallbacks()
+	if len(all) == 0 || c.m.cfg.Resumes {
+		return
+	}
+	done := make(chan struct{})
+	c.handedOn = done
+	rpc.Await(c.m.ep, func(ctx context.Context) (struct{}, error) {
+		defer close(done)
+		ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+		defer cancel()
+		err := c.checkInSight(ctx, c.folder)
+		for _, f := range slices.Backward(all) {
+			if err == nil {
+				err = retryStorage(ctx, atMost(deleteTries), func() error { return f.Write(ctx, c.storage) })
+			}
+		}
+		if err != nil {
+			c.m.log.Warn("a job that starts from the retained checkpoint fails if its publisher rolls back",
+				keyCause, err)
+		}
+		return struct{}{}, nil
+	}, func(struct{}, error) {})
+}
+
+// awaitFallbacks delays the news of the job's end, because the next job may start at once.
+func (c *checkpoints) awaitFallbacks(ctx context.Context) {
+	if c.handedOn == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout) // A call to a mount that hangs ignores its context.
+	defer cancel()
+	select {
+	case <-c.handedOn:
+	case <-ctx.Done():
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
@@ -126,9 +127,32 @@ func TestRetainedCheckpointBecomesFinalInTheNextJob(t *testing.T) {
 		from := graph.Restore{Path: s.retain(2) + "/chk-4"}
 		s.start(from)
 		s.tm.settle(0, 4)
+		time.Sleep(10 * time.Second)
+		s.tm.settle(0, 5)
+		time.Sleep(10 * time.Second) // The job forgets where it has started.
 		s.cancel()
 		s.start(from)
 		s.wantRollback(3, false)
+	})
+}
+
+func TestFallbacksAreStoredBeforeTheEndIsReported(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		s := c.newSubscriber()
+		before := s.configure
+		s.configure = func(cfg *Config) {
+			before(cfg)
+			cfg.Journal, cfg.Graph, cfg.Epoch = &fakeJournal{}, core.NewGraphIDOf(1, 0), 1
+		}
+		dir := s.start(graph.Restore{})
+		time.Sleep(20 * time.Second)
+		err := s.job.Cancel(t.Context())
+		if err == nil {
+			_, err = s.job.Wait(t.Context())
+		}
+		if err != nil || s.files(dir+"/chk-2") != "_fallback _metadata" {
+			t.Errorf("files %q, %v", s.files(dir+"/chk-2"), err)
+		}
 	})
 }
 

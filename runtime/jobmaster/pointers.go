@@ -266,6 +266,9 @@ func (c *checkpoints) takeOver(kept []keptCheckpoint) error {
 	c.core.Final(c.m.cfg.Recover.Pointers.GetFinal())
 	for _, k := range kept {
 		c.core.Kept(k.Completed, checkpoint.SharedFiles(k.meta))
+		if !c.isOwn(k.Folder, k.ID) {
+			c.fallbacks = append(c.fallbacks, k.Folder)
+		}
 	}
 	c.core.Counted(c.m.cfg.Recover.Pointers)
 	latest := kept[len(kept)-1]
