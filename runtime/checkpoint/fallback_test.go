@@ -54,6 +54,7 @@ func inherit(t *testing.T) *fixture {
 	t.Helper()
 	x := newFixture(t, settings(func(*Settings) {}))
 	x.job.Vertices[0].Operators[0].Provisional = true
+	x.c.cfg.Reserved = ReservedAtFirst
 	x.c = New(x.c.cfg)
 	x.c.Fallback(Completed{ID: 3, Kind: Periodic, Folder: "mem://earlier/chk-3", Foreign: true}, nil)
 	x.c.Restored(x.now, Completed{ID: 4, Kind: Periodic, Folder: "mem://earlier/chk-4", Foreign: true}, nil)
@@ -78,13 +79,14 @@ func TestUpgradedJobDoesNotRollBackToNoState(t *testing.T) {
 
 func TestNoRollbackUndoesARefill(t *testing.T) {
 	for name, c := range map[string]struct {
-		completes, movesAgain bool
-		earliest              int64 // to which the job can roll back
+		completes, movesAgain, takenOver bool
+		earliest                         int64 // to which the job can roll back
 	}{
-		"on trial":     {false, false, 4},
-		"failed trial": {false, true, 3},
-		"passed trial": {true, false, 4},
-		"next graph":   {true, true, 5},
+		"on trial":     {earliest: 4},
+		"failed trial": {movesAgain: true, earliest: 3},
+		"passed trial": {completes: true, earliest: 4},
+		"next graph":   {completes: true, movesAgain: true, earliest: 5},
+		"next leader":  {completes: true, takenOver: true, earliest: 5},
 	} {
 		for after := int64(3); after <= 4; after++ {
 			t.Run(fmt.Sprint(name, " ", after), func(t *testing.T) {
@@ -92,7 +94,11 @@ func TestNoRollbackUndoesARefill(t *testing.T) {
 				x.c.Refilled(4)
 				if c.completes {
 					x.after(10*time.Second, "trigger 5: source0 source1")
-					x.write(5)
+					x.show(x.write(5))
+					x.c.Stored(x.now)
+				}
+				if c.takenOver {
+					x.takenOver()
 				}
 				if c.movesAgain {
 					x.c.Refilled(0)

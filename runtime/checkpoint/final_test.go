@@ -141,7 +141,7 @@ func (x *fixture) takenOver() string {
 	cfg := x.c.cfg
 	cfg.Reserved = stored.GetNext()
 	x.c = New(cfg)
-	x.c.Final(stored.GetFinal())
+	x.c.Final(stored)
 	for _, p := range stored.GetCompleted() {
 		done, err := CompletedOf(p)
 		if err != nil {

@@ -107,6 +107,10 @@ func (c *Coordinator) storePointers(what *pointerWrite, kept store) {
 	out := kept.pointers(c.now, what.reserved, c.pointers.finished)
 	if c.final.provisional() {
 		out.Final = what.final
+		all := kept.all()
+		if len(all) > 0 && all[0].ID <= c.refilled && c.refilled < kept.latest().ID { // Its trial has passed.
+			out.Refilled = c.refilled
+		}
 	}
 	out.Obsolete, out.ObsoleteFiles = c.obsolete(kept, what.invalidated), c.shared.unusedElsewhere(kept.lowest())
 	for _, x := range c.pending {
@@ -129,10 +133,10 @@ func (c *Coordinator) savepointBegins() {
 	}
 }
 
-// Final sets the stored ID of the latest final checkpoint during a takeover. Call it before Kept.
-func (c *Coordinator) Final(checkpoint int64) {
+// Final takes from the stored pointers how far the job may roll back. Call it during a takeover, before Kept.
+func (c *Coordinator) Final(stored *pb.CheckpointPointers) {
 	if c.final.provisional() {
-		c.final.latest = checkpoint
+		c.final.latest, c.refilled = stored.GetFinal(), stored.GetRefilled()
 	}
 }
 
