@@ -62,6 +62,7 @@ type Coordinator struct {
 	restoresRefill    bool
 	inherited         []*Completed // registered and not final yet, so they may have a Fallback
 	startedFrom       string       // URL of the newest registered snapshot that is not the job's own checkpoint
+	noFallback        error        // see NoFallback
 	shared            sharedFiles
 	sweep             sweep
 	failures          failures

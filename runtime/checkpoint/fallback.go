@@ -88,9 +88,28 @@ func ReadFallback(ctx context.Context, r *storage.Registry, url string) (_ Fallb
 	case file.Version != fallbackVersion:
 		err = fmt.Errorf("it has version %d, and this release reads version %d", file.Version, fallbackVersion)
 	case file.Of != folder.URL(): // A job that claims the copy must not delete what the original needs.
-		err = fmt.Errorf("the checkpoint was moved or copied from %s", file.Of)
+		err = fmt.Errorf("the checkpoint was moved or copied: start from %s", file.Of)
 	default:
 		return file.Fallback, nil
 	}
 	return Fallback{}, core.E("read fallback", core.Invalid, folder.FileURL(fallbackName), err)
+}
+
+// RolledBackError says that no job can continue from the snapshot that this one was started from.
+type RolledBackError struct {
+	start, source string
+	valid         int64 // the latest checkpoint without the records
+	noFallback    error // nil if start has no Fallback
+}
+
+func (e *RolledBackError) Error() string {
+	text := fmt.Sprintf("the job was started from %s, before which %s had read records that were rolled back "+
+		"upstream. If the publisher has restarted without its state, restore that. If another job has continued from "+
+		"there, start from that job's latest checkpoint. Otherwise this job needs its newest checkpoint or savepoint "+
+		"with an ID up to %d; an older one repeats committed output. Start it without state only if it has "+
+		"committed nothing", e.start, e.source, e.valid)
+	if e.noFallback != nil {
+		text += fmt.Sprintf(". It could not go back by itself: %v", e.noFallback)
+	}
+	return text
 }

@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -185,6 +184,9 @@ func (c *Coordinator) Unsettled() int64 {
 // oldest first.
 func (c *Coordinator) Fallback(from Completed, shared []string) { c.register(from, shared) }
 
+// NoFallback records why there is no earlier Fallback, for the error of a rollback that needs one.
+func (c *Coordinator) NoFallback(cause error) { c.noFallback = cause }
+
 // GoesBackTo reports whether the job may restore the checkpoint at the URL folder after a failure.
 func (c *Coordinator) GoesBackTo(folder string) bool {
 	latest := c.store.latest()
@@ -223,24 +225,21 @@ func (c *Coordinator) rollBack() {
 	}
 	source := taskName(c.cfg.Job, v.by.Vertex, v.by.Subtask)
 	kept := slices.DeleteFunc(c.store.all(), func(done *Completed) bool { return done.ID > v.after })
-	fails := func(why string) {
-		c.emit(FailJob{core.E("roll back to an earlier checkpoint", core.Invalid, c.cfg.Job.ID.String(), errors.New(why))})
+	fails := func(why error) {
+		c.emit(FailJob{core.E("roll back to an earlier checkpoint", core.Invalid, c.cfg.Job.ID.String(), why)})
 	}
 	restored := cmp.Or(c.cfg.Job.Restore.Path, c.startedFrom) // An upgrade removes the path from the graph.
 	switch {
 	case v.after < c.final.latest:
-		fails(fmt.Sprintf("%s has read records that were rolled back upstream since checkpoint %d, but checkpoint %d is final: its effects are committed",
-			source, v.after, c.final.latest))
+		fails(fmt.Errorf("%s has read records that were rolled back upstream since checkpoint %d, but checkpoint %d "+
+			"is final: its effects are committed", source, v.after, c.final.latest))
 		return
 	case len(kept) > 0 && c.precedesRefill(kept[len(kept)-1]):
-		fails(source + " has read records that were rolled back upstream, and all checkpoints without them have " +
-			"the state from before the last refill: refill the job again")
+		fails(fmt.Errorf("%s has read records that were rolled back upstream, and all checkpoints without them have "+
+			"the state from before the last refill: refill the job again", source))
 		return
 	case len(kept) == 0 && restored != "" && (v.after > 0 || !slices.Contains(c.cfg.Job.Fallbacks, graph.Restore{})):
-		fails(fmt.Sprintf("the job was started from %s, before which %s had read records that were rolled back "+
-			"upstream: start it from an earlier savepoint, or from none; if the publisher has restarted "+
-			"without its state, restore that instead, since committed output would be repeated",
-			restored, source))
+		fails(&RolledBackError{restored, source, v.after, c.noFallback})
 		return
 	}
 	cause := fmt.Errorf("what %s had read since checkpoint %d was rolled back upstream", source, v.after)

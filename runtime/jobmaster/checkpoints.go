@@ -63,7 +63,7 @@ type checkpoints struct {
 	jobEnded   bool                      // the job has ended
 	deletes    []deletion                // queued deletions
 	deleting   []*deletion               // deletions in progress
-	handedOn   chan struct{}             // see handOnFallbacks; nil if there are none
+	handedOn   <-chan struct{}           // see handOnFallbacks; nil if there are none
 	cleaned    func()                    // set when the job ends; called once no deletion is left
 }
 

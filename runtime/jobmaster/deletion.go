@@ -74,7 +74,7 @@ func (c *checkpoints) ended(status core.JobStatus, then func()) {
 			c.core.RestoreFailed() // This program cannot continue from the checkpoint, but a corrected one can.
 		}
 		effects = c.core.Ended(time.Now(), status)
-		c.handOnFallbacks()
+		c.handedOn = c.handOnFallbacks()
 	}
 	if c.m.cfg.Journal != nil && suspended && status == core.JobFinished {
 		then() // the job's output is paused, so do not wait: the successor does the deletions

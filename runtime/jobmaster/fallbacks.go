@@ -21,10 +21,10 @@ type fallback struct {
 
 // readFallbacks reads the fallbacks of start, newest first. It stops at the first that cannot be restored: that one may
 // have been final, and rolling back past it would repeat committed output.
-func (c *checkpoints) readFallbacks(ctx context.Context, start *checkpoint.Metadata) (all []fallback) {
+func (c *checkpoints) readFallbacks(ctx context.Context, start *checkpoint.Metadata) (all []fallback, stopped error) {
 	job := *c.m.cfg.Job
 	if !slices.ContainsFunc(job.Vertices, hasProvisionalSource) {
-		return nil
+		return nil, nil
 	}
 	job.Config.StateBackend = cmp.Or(job.Config.StateBackend, c.m.cfg.StateBackend)
 	for later := (fallback{start, c.plan.Restore.Claim}); ; later = all[len(all)-1] {
@@ -44,10 +44,10 @@ func (c *checkpoints) readFallbacks(ctx context.Context, start *checkpoint.Metad
 		}
 		if err != nil {
 			c.m.log.Info("the job cannot roll back to an earlier snapshot", "folder", from.Path, keyCause, err)
-			return all
+			return all, err
 		}
 		if meta == nil || meta.GetCheckpoint() >= later.meta.GetCheckpoint() { // That is not of this job's history.
-			return all
+			return all, nil
 		}
 		all = append(all, fallback{meta, from.Claim})
 	}
@@ -67,21 +67,21 @@ func (c *checkpoints) fallbackOf(ctx context.Context, later fallback, n int) (gr
 	}
 	if !f.IsIn(c.settings.Directory, c.settings.SavepointDir) { // The cluster may forbid other locations.
 		return graph.Restore{}, core.E("", core.Invalid, "",
-			fmt.Errorf("%s is outside the job's directories for checkpoints and savepoints", f.Path))
+			fmt.Errorf("%s is outside the job's checkpoint and savepoint directories: start from it", f.Path))
 	}
 	from := job.Restore
 	from.Path, from.Claim = f.Path, later.claim && f.Owned
 	return from, nil
 }
 
-// handOnFallbacks stores those of an ended job. One that resumes needs none; see markFinal.
-func (c *checkpoints) handOnFallbacks() {
+// handOnFallbacks stores those of a job that commits nothing more. It returns a channel that is closed then, or nil if
+// there are none. A job that resumes needs none; see markFinal.
+func (c *checkpoints) handOnFallbacks() <-chan struct{} {
 	all := c.core.Fallbacks()
 	if len(all) == 0 || c.m.cfg.Resumes {
-		return
+		return nil
 	}
 	done := make(chan struct{})
-	c.handedOn = done
 	rpc.Await(c.m.ep, func(ctx context.Context) (struct{}, error) {
 		defer close(done)
 		ctx, cancel := context.WithTimeout(ctx, closeTimeout)
@@ -98,17 +98,18 @@ func (c *checkpoints) handOnFallbacks() {
 		}
 		return struct{}{}, nil
 	}, func(struct{}, error) {})
+	return done
 }
 
 // awaitFallbacks delays the news of the job's end, because the next job may start at once.
-func (c *checkpoints) awaitFallbacks(ctx context.Context) {
-	if c.handedOn == nil {
+func awaitFallbacks(ctx context.Context, handedOn <-chan struct{}) {
+	if handedOn == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout) // A call to a mount that hangs ignores its context.
 	defer cancel()
 	select {
-	case <-c.handedOn:
+	case <-handedOn:
 	case <-ctx.Done():
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/control/history"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
 
@@ -100,6 +101,19 @@ func TestRollsBackToBeforeItsStart(t *testing.T) {
 	}
 }
 
+func TestShutdownOfTheClusterStoresTheFallbacks(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		s := c.newSubscriber()
+		dir := s.start(graph.Restore{})
+		time.Sleep(30 * time.Second)
+		s.tm.settle(0, 2)
+		s.job.Dissolve(t.Context())
+		if s.files(dir+"/chk-2") != "_metadata" || s.files(dir+"/chk-3") != "_fallback _metadata" {
+			t.Errorf("final: %q, not final: %q", s.files(dir+"/chk-2"), s.files(dir+"/chk-3"))
+		}
+	})
+}
+
 func TestRollsBackThroughSeveralJobs(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
 		s := c.newSubscriber()
@@ -174,6 +188,14 @@ func TestFallbackOutsideTheJobsDirectoriesIsNotUsed(t *testing.T) {
 			t.Fatal(f, err)
 		}
 		s.wantRollback(4, false)
+		ended, err := s.job.Wait(t.Context())
+		if err != nil || !strings.Contains(ended.Failure.Message, first+"/chk-4 is outside") {
+			t.Fatalf("%+v, %v", ended.Failure, err)
+		}
+		advice := history.ResumeFrom(ended)
+		if advice != "" {
+			t.Errorf("after a failure of type %s, the advice is to resume from %s", ended.Failure.Type, advice)
+		}
 	})
 }
 

@@ -289,7 +289,7 @@ func (m *JobMaster) Done() <-chan struct{} { return m.done }
 func (m *JobMaster) Wait(ctx context.Context) (*scheduler.ArchivedJob, error) {
 	select {
 	case <-m.ended:
-		m.checkpoints.awaitFallbacks(ctx)
+		awaitFallbacks(ctx, m.checkpoints.handedOn)
 		return m.final, nil
 	case <-ctx.Done():
 		return nil, rpc.ContextError(ctx, "wait for job", m.cfg.Job.ID.String())

@@ -66,12 +66,13 @@ func (c *checkpoints) start(begin func()) {
 
 // startState is what the storage holds for the start of a job.
 type startState struct {
-	meta      *checkpoint.Metadata // of the plan's Restore
-	fallbacks []fallback
-	kept      []keptCheckpoint // of the plan's Pointers
-	there     []int64          // IDs of the checkpoints in the folder
-	first     int64            // lowest checkpoint ID of this job; 0 if it is not stored
-	fault     error            // error of the Journal, after which this JobMaster must retire
+	meta       *checkpoint.Metadata // of the plan's Restore
+	fallbacks  []fallback
+	noFallback error            // why there are no earlier ones, if there should be
+	kept       []keptCheckpoint // of the plan's Pointers
+	there      []int64          // IDs of the checkpoints in the folder
+	first      int64            // lowest checkpoint ID of this job; 0 if it is not stored
+	fault      error            // error of the Journal, after which this JobMaster must retire
 }
 
 // readStart does the storage operations of the plan. It runs on its own goroutine.
@@ -144,7 +145,7 @@ func (c *checkpoints) readState(ctx context.Context, found *startState) (err err
 		found.meta, err = c.read(ctx, c.plan.Restore)
 	case jobstart.Snapshot:
 		if found.meta, err = c.read(ctx, c.plan.Restore); err == nil {
-			found.fallbacks = c.readFallbacks(ctx, found.meta)
+			found.fallbacks, found.noFallback = c.readFallbacks(ctx, found.meta)
 		}
 	}
 	return err
@@ -203,6 +204,7 @@ func (c *checkpoints) restore(found *startState) error {
 		return c.m.restoreSources(found.meta.CheckpointMetadata)
 	default:
 		c.registerFallbacks(found.fallbacks)
+		c.core.NoFallback(found.noFallback)
 		return c.restoredFrom(time.Now(), found.meta, c.plan.Restore.Claim)
 	}
 }

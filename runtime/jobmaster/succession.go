@@ -124,7 +124,7 @@ func (m *JobMaster) awaitSuspension(ctx context.Context, op string) error {
 // returns when all TaskManagers have answered or ctx ends. Close must follow.
 func (m *JobMaster) Dissolve(ctx context.Context) {
 	left := make(chan struct{})
-	_, err := rpc.Call(ctx, m.ep, func() (struct{}, error) {
+	handedOn, err := rpc.Call(ctx, m.ep, func() (<-chan struct{}, error) {
 		m.dissolved = true
 		tms := slices.Collect(maps.Values(m.tms))
 		clear(m.tms)
@@ -147,11 +147,12 @@ func (m *JobMaster) Dissolve(ctx context.Context) {
 				return err
 			}, func(error) { tm.gone = true; done() })
 		}
-		return struct{}{}, nil
+		return m.checkpoints.handOnFallbacks(), nil
 	})
 	if err != nil {
 		return // the JobMaster is closed or has failed
 	}
+	awaitFallbacks(ctx, handedOn)
 	select {
 	case <-left:
 	case <-m.broken:

@@ -169,7 +169,7 @@ func (c *Catalog) Reference(name string, health bool) string {
 			r.Halted = "has failed"
 		case run.Want != Suspended || run.Ended == "" && !run.Dormant:
 		case run.From == "" || run.Provisional:
-			r.Halted = "is suspended by this script or without a final checkpoint"
+			r.Halted = "is suspended, and has no savepoint or final checkpoint to read"
 		default:
 			r.Checkpoint = run.From
 		}
