@@ -133,12 +133,15 @@ func (c *Coordinator) savepointBegins() {
 	}
 }
 
-// Final takes from the stored pointers how far the job may roll back. Call it during a takeover, before Kept.
-func (c *Coordinator) Final(stored *pb.CheckpointPointers) {
+// Final sets the stored ID of the latest final checkpoint during a takeover. Call it before Kept.
+func (c *Coordinator) Final(checkpoint int64) {
 	if c.final.provisional() {
-		c.final.latest, c.refilled = stored.GetFinal(), stored.GetRefilled()
+		c.final.latest = checkpoint
 	}
 }
+
+// KeptRefilled sets the stored ID of the latest checkpoint that a refill has replaced, during a takeover.
+func (c *Coordinator) KeptRefilled(checkpoint int64) { c.refilled = checkpoint }
 
 // Kept registers a checkpoint from the stored pointers during a takeover. Call it for each one, oldest first, with its
 // SharedFiles.

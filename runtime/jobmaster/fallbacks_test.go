@@ -32,7 +32,6 @@ func (c *cluster) newSubscriber() *subscriber {
 
 // start returns the directory of the new job.
 func (s *subscriber) start(from graph.Restore) string {
-	s.restores = nil
 	s.job = s.c.newJob(func(cfg *Config) {
 		s.configure(cfg)
 		cfg.Job.Restore = from
@@ -70,6 +69,8 @@ func (s *subscriber) wantRollback(after int64, possible bool) {
 		return
 	}
 	s.c.want(s.job, "RUNNING 2xRUNNING")
+	s.c.mu.Lock()
+	defer s.c.mu.Unlock()
 	if s.restores[len(s.restores)-1] != fmt.Sprint("chk-", after) {
 		s.c.t.Errorf("deployments started from %q, want checkpoint %d last", s.restores, after)
 	}
@@ -128,6 +129,9 @@ func TestRollsBackThroughSeveralJobs(t *testing.T) {
 			t.Errorf("claimed %q, not claimed %q", s.files(second), s.files(first))
 		}
 		time.Sleep(10 * time.Second)
+		synctest.Wait()
+		c.mu.Lock()
+		defer c.mu.Unlock()
 		if !s.last.GetFull() {
 			t.Error("the next checkpoint may share files with one that the job does not own")
 		}
