@@ -2176,7 +2176,6 @@ type CheckpointPointers struct {
 	// What the job has claimed outside its folder, no longer needs, and may not have deleted yet.
 	Obsolete      []*CheckpointPointer `protobuf:"bytes,13,rep,name=obsolete,proto3" json:"obsolete,omitempty"`
 	ObsoleteFiles []string             `protobuf:"bytes,14,rep,name=obsolete_files,json=obsoleteFiles,proto3" json:"obsolete_files,omitempty"` // URLs of shared files
-	Refilled      int64                `protobuf:"varint,15,opt,name=refilled,proto3" json:"refilled,omitempty"`                               // a refill has replaced the state of the checkpoints up to this one; 0: none of completed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2307,13 +2306,6 @@ func (x *CheckpointPointers) GetObsoleteFiles() []string {
 		return x.ObsoleteFiles
 	}
 	return nil
-}
-
-func (x *CheckpointPointers) GetRefilled() int64 {
-	if x != nil {
-		return x.Refilled
-	}
-	return 0
 }
 
 type VertexCommit struct {
@@ -3003,7 +2995,7 @@ const file_rpc_proto_registry_proto_rawDesc = "" +
 	"\fsince_millis\x18\x04 \x01(\x03R\vsinceMillis\x12\x1d\n" +
 	"\n" +
 	"trigger_id\x18\x05 \x01(\tR\ttriggerId\x12\x1b\n" +
-	"\tjob_graph\x18\x06 \x01(\fR\bjobGraph\"\xce\x04\n" +
+	"\tjob_graph\x18\x06 \x01(\fR\bjobGraph\"\xb2\x04\n" +
 	"\x12CheckpointPointers\x12;\n" +
 	"\tcompleted\x18\x01 \x03(\v2\x1d.flinkgo.v1.CheckpointPointerR\tcompleted\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x03R\x04next\x128\n" +
@@ -3022,8 +3014,7 @@ const file_rpc_proto_registry_proto_rawDesc = "" +
 	" \x01(\x03R\vnumRestored\x122\n" +
 	"\acommits\x18\f \x03(\v2\x18.flinkgo.v1.VertexCommitR\acommits\x129\n" +
 	"\bobsolete\x18\r \x03(\v2\x1d.flinkgo.v1.CheckpointPointerR\bobsolete\x12%\n" +
-	"\x0eobsolete_files\x18\x0e \x03(\tR\robsoleteFiles\x12\x1a\n" +
-	"\brefilled\x18\x0f \x01(\x03R\brefilled\"J\n" +
+	"\x0eobsolete_files\x18\x0e \x03(\tR\robsoleteFiles\"J\n" +
 	"\fVertexCommit\x12\x16\n" +
 	"\x06vertex\x18\x01 \x01(\fR\x06vertex\x12\"\n" +
 	"\ftransactions\x18\x02 \x03(\fR\ftransactions\"T\n" +

@@ -58,8 +58,6 @@ type Coordinator struct {
 	store             store
 	pointers          pointers
 	final             finality
-	refilled          int64 // see Refilled
-	restoresRefill    bool
 	inherited         []*Completed // registered and not final yet, so they may have a Fallback
 	startedFrom       string       // URL of the newest registered snapshot that is not the job's own checkpoint
 	noFallback        error        // see NoFallback

@@ -78,36 +78,45 @@ func TestUpgradedJobDoesNotRollBackToNoState(t *testing.T) {
 }
 
 func TestNoRollbackUndoesARefill(t *testing.T) {
+	write := func(x *fixture) {
+		x.after(10*time.Second, "trigger 5: source0 source1")
+		x.show(x.write(5))
+		x.c.Stored(x.now)
+	}
+	pass := func(x *fixture) {
+		write(x)
+		for subtask := range 2 {
+			x.show(x.c.Settled(x.now, Task{0, subtask, 0}, 5))
+		}
+		x.c.Stored(x.now)
+	}
+	move := func(x *fixture) {
+		x.c.Move(x.job, x.c.cfg.Subtasks, x.c.cfg.Sources)
+		x.c.Follow(x.now, true, nil)
+	}
+	// Checkpoint 4 has the new state only while the refill is on trial.
 	for name, c := range map[string]struct {
-		completes, movesAgain, takenOver bool
-		earliest                         int64 // to which the job can roll back
+		events           func(*fixture)
+		earliest, latest int64 // that the job can restore
 	}{
-		"on trial":     {earliest: 4},
-		"failed trial": {movesAgain: true, earliest: 3},
-		"passed trial": {completes: true, earliest: 4},
-		"next graph":   {completes: true, movesAgain: true, earliest: 5},
-		"next leader":  {completes: true, takenOver: true, earliest: 5},
+		"on trial":     {func(*fixture) {}, 4, 4},
+		"not final":    {write, 4, 4},
+		"failed trial": {move, 3, 4},
+		"passed trial": {pass, 5, 5},
+		"next graph":   {func(x *fixture) { pass(x); move(x) }, 5, 5},
+		"next leader":  {func(x *fixture) { pass(x); x.takenOver() }, 5, 5},
 	} {
 		for after := int64(3); after <= 4; after++ {
 			t.Run(fmt.Sprint(name, " ", after), func(t *testing.T) {
 				x := inherit(t)
-				x.c.Refilled(4)
-				if c.completes {
-					x.after(10*time.Second, "trigger 5: source0 source1")
-					x.show(x.write(5))
-					x.c.Stored(x.now)
+				x.c.Refilled()
+				c.events(x)
+				if got := x.c.Latest().ID; got != c.latest {
+					t.Errorf("the latest checkpoint is %d, want %d", got, c.latest)
 				}
-				if c.takenOver {
-					x.takenOver()
-				}
-				if c.movesAgain {
-					x.c.Refilled(0)
-				}
-				if len(x.c.Fallbacks()) > 0 {
-					t.Errorf("the next job may go back by %v", x.c.Fallbacks())
-				}
-				if x.rollsBackTo(after) != (after >= c.earliest) {
-					t.Error("the rollback has the wrong outcome")
+				goesBack := x.rollsBackTo(after)
+				if got := x.c.Latest().ID; got != max(after, c.earliest) || after >= c.earliest && !goesBack {
+					t.Errorf("the job is at checkpoint %d; it restarts: %v", got, goesBack)
 				}
 			})
 		}

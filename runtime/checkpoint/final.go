@@ -23,6 +23,7 @@ type finality struct {
 	latest       int64            // the latest final checkpoint; 0 if there is none
 	rollback     *rollbackRequest // a rollback that waits for the pointer write in flight
 	retriedFinal int64            // the final checkpoint that the job restored although a source asked for an earlier one
+	refilling    bool             // all completed checkpoints have the state that a refill replaces
 }
 
 type subtaskID struct{ vertex, subtask int }
@@ -136,9 +137,10 @@ func (c *Coordinator) markFinal(checkpoint int64) {
 }
 
 // needsFinality reports whether p completes only once it is final. That holds for savepoints, which a rollback must
-// never invalidate, and for checkpoints that the job is halted or rescaled with.
+// never invalidate, and for checkpoints that the job is halted or rescaled with. It also holds for the first checkpoint
+// after a refill, because a rollback to an earlier one would undo the refill.
 func (c *Coordinator) needsFinality(p *pending) bool {
-	return c.final.provisional() && (p.kind.Savepoint() || p.halts() ||
+	return c.final.provisional() && (p.kind.Savepoint() || p.halts() || c.final.refilling ||
 		slices.ContainsFunc(p.requests, (*operation).final))
 }
 
@@ -234,7 +236,7 @@ func (c *Coordinator) rollBack() {
 		fails(fmt.Errorf("%s has read records that were rolled back upstream since checkpoint %d, but checkpoint %d "+
 			"is final: its effects are committed", source, v.after, c.final.latest))
 		return
-	case len(kept) > 0 && c.precedesRefill(kept[len(kept)-1]):
+	case c.final.refilling && len(kept) < len(c.store.all()):
 		fails(fmt.Errorf("%s has read records that were rolled back upstream, and all checkpoints without them have "+
 			"the state from before the last refill: refill the job again", source))
 		return
@@ -271,27 +273,15 @@ func (c *Coordinator) discardAll(all []*Completed) {
 	}
 }
 
-// Refilled is called for each graph that Move installs. The graph restores a refill's state in place of the checkpoint
-// with this ID, which is 0 without a refill.
-func (c *Coordinator) Refilled(checkpoint int64) {
-	latest := c.store.latest()
-	if checkpoint > 0 || latest == nil || latest.ID <= c.refilled { // Without a later one, that refill has failed.
-		c.refilled = checkpoint
-	}
-	c.restoresRefill = checkpoint > 0
-}
-
-// precedesRefill reports whether tasks would restore state from a checkpoint that a refill has replaced.
-func (c *Coordinator) precedesRefill(done *Completed) bool {
-	return done.ID < c.refilled || done.ID == c.refilled && !c.restoresRefill
-}
+// Refilled is called after Move, if the new graph restores a refill's state in place of the latest checkpoint.
+func (c *Coordinator) Refilled() { c.final.refilling = true }
 
 // Fallbacks returns how far the next job may roll back from the checkpoints that an ended job retains.
 func (c *Coordinator) Fallbacks() (all []Fallback) {
 	kept := c.store.all()
 	for i := 1; i < len(kept); i++ {
 		previous, done := kept[i-1], kept[i]
-		if previous.ID >= c.final.latest && previous.ID > c.refilled && c.sharesWith(done) {
+		if previous.ID >= c.final.latest && c.sharesWith(done) {
 			all = append(all, Fallback{Of: done.Folder, Path: previous.Folder, Owned: !previous.Foreign})
 		}
 	}

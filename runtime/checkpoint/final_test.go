@@ -142,7 +142,6 @@ func (x *fixture) takenOver() string {
 	cfg.Reserved = stored.GetNext()
 	x.c = New(cfg)
 	x.c.Final(stored.GetFinal())
-	x.c.KeptRefilled(stored.GetRefilled())
 	for _, p := range stored.GetCompleted() {
 		done, err := CompletedOf(p)
 		if err != nil {

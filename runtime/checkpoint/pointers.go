@@ -107,10 +107,6 @@ func (c *Coordinator) storePointers(what *pointerWrite, kept store) {
 	out := kept.pointers(c.now, what.reserved, c.pointers.finished)
 	if c.final.provisional() {
 		out.Final = what.final
-		all := kept.all()
-		if len(all) > 0 && all[0].ID <= c.refilled && c.refilled < kept.latest().ID { // Its trial has passed.
-			out.Refilled = c.refilled
-		}
 	}
 	out.Obsolete, out.ObsoleteFiles = c.obsolete(kept, what.invalidated), c.shared.unusedElsewhere(kept.lowest())
 	for _, x := range c.pending {
@@ -139,9 +135,6 @@ func (c *Coordinator) Final(checkpoint int64) {
 		c.final.latest = checkpoint
 	}
 }
-
-// KeptRefilled sets the stored ID of the latest checkpoint that a refill has replaced, during a takeover.
-func (c *Coordinator) KeptRefilled(checkpoint int64) { c.refilled = checkpoint }
 
 // Kept registers a checkpoint from the stored pointers during a takeover. Call it for each one, oldest first, with its
 // SharedFiles.

@@ -157,6 +157,7 @@ func (c *Coordinator) completed(p *pending, latestFinal int64) {
 		c.queue = append(asked, c.queue...)
 	}
 	subsumed := c.store.add(c.completedOf(p), latestFinal)
+	c.final.refilling = false
 	c.failures.completed()
 	c.retries, c.retryDue = 0, false
 	c.pausedUntil = c.now.Add(c.cfg.Settings.MinPause)

@@ -84,7 +84,9 @@ func newCheckpoints(m *JobMaster) (*checkpoints, error) {
 	}
 	if c.core != nil { // It is inherited.
 		c.core.Move(job, c.subtasks, m.snapshotSources)
-		c.core.Refilled(m.seat.Replaced.ID)
+		if m.seat.Terms.Joined != "" {
+			c.core.Refilled()
+		}
 		c.core.Reconfigure(c.settings, cmp.Or(job.Config.StateBackend, m.cfg.StateBackend))
 		if m.seat.Terms.Upgrade { // the trial of an upgrade must process some records before its first checkpoint
 			c.core.Postpone()

@@ -264,7 +264,6 @@ func keptFromPointers(stored *pb.CheckpointPointers) ([]keptCheckpoint, error) {
 // takeSources later adds the splits that readers have received since.
 func (c *checkpoints) takeOver(kept []keptCheckpoint) error {
 	c.core.Final(c.m.cfg.Recover.Pointers.GetFinal())
-	c.core.KeptRefilled(c.m.cfg.Recover.Pointers.GetRefilled())
 	for _, k := range kept {
 		c.core.Kept(k.Completed, checkpoint.SharedFiles(k.meta))
 		if !c.isOwn(k.Folder, k.ID) {
