@@ -18,6 +18,7 @@ import (
 //	413  The body exceeds MaxSendBytes.
 //	415  The body is compressed.
 //	429  The job is under backpressure.
+//	500  This program must be changed: T no longer fits the job, or its token is refused.
 //	503  The job is not available.
 //	504  The outcome is unknown. After every other error, the job has none of the records.
 func (in *Input[T]) Handler() http.Handler {
@@ -80,6 +81,8 @@ func statusOf(err error) int {
 		return http.StatusRequestEntityTooLarge
 	case servicewire.Busy:
 		return http.StatusTooManyRequests
+	case servicewire.Mismatch, servicewire.Denied:
+		return http.StatusInternalServerError
 	case servicewire.Unknown:
 		return http.StatusGatewayTimeout
 	default:

@@ -46,6 +46,7 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 	if !allowNonRestored && !isSQL(job) && slices.ContainsFunc(states, isRefused) {
 		return Match(meta, job, true) // Consent would not help, so no fault may advise it.
 	}
+	lacksInput := false // Then the operators behind it that have no UID are not found either.
 	for _, v := range meta.GetVertices() {
 		keyed := stateOf(v)
 		for _, ref := range v.GetOperators() {
@@ -61,10 +62,14 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 			switch {
 			case target == nil && !allowNonRestored && dropped[id.String()] && isSQL(job):
 				fault(notInQuery, operatorName(ref))
+			case target == nil && !allowNonRestored && dropped[id.String()] && ref.GetUid() == "" && lacksInput:
+				fault("it has state of operator %s, which the job does not have; without a uid it is found by its "+
+					"input, so restore the input's name first, or lose this state too", operatorName(ref))
 			case target == nil && !allowNonRestored && dropped[id.String()] && ref.GetUid() == "":
 				fault("it has state of operator %s, which the job does not have; first upgrade to a program that only "+
 					"gives it a uid, or allow state that is not restored (--allowNonRestoredState)", operatorName(ref))
 			case target == nil && !allowNonRestored && dropped[id.String()] && serviceOf(ref) != "":
+				lacksInput = lacksInput || strings.HasPrefix(ref.GetUid(), "input:")
 				fault("it has state of %s (uid %q), which the job does not have; use that name again, because the uid "+
 					"follows from it, or lose the state with --allowNonRestoredState", serviceOf(ref), ref.GetUid())
 			case target == nil && !allowNonRestored && dropped[id.String()]:

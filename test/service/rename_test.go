@@ -1,0 +1,49 @@
+package service
+
+import (
+	"testing"
+	"time"
+
+	"github.com/flink-go/flink-go/api/job"
+	"github.com/flink-go/flink-go/api/service"
+	"github.com/flink-go/flink-go/api/stream"
+	"github.com/flink-go/flink-go/connectors/input"
+)
+
+func TestRenamedInputIsTheCauseOfTheLostOperatorsBehindIt(t *testing.T) {
+	dir := t.TempDir()
+	reading := func(name string) func(*stream.Env) {
+		return func(env *stream.Env) {
+			orders := input.Distinct(env, name, order.id, time.Hour)
+			showLast(minutesOf(stream.EventTime(orders, byPrice)).UID("minutes"))
+		}
+	}
+	g := start(t, dir, reading("orders"))
+	orders, _ := openShop(t, g.Client())
+	must(orders.Send(t.Context(), order{"1", "ann", 7}))
+	wantError(t, g.stop(), job.ErrStopped)
+
+	wantText(t, launch(t, dir, reading("sales")).wait(), "so restore the input's name first")
+	wantError(t, start(t, dir, reading("orders")).stop(), job.ErrStopped)
+}
+
+func TestHandlerOfAnOutdatedClientAsksForNoRetry(t *testing.T) {
+	type renamed struct {
+		ID     string `json:"id"`
+		Amount int    `json:"amount"`
+	}
+	client := overTCP(t)
+	g := start(t, "", shop)
+	outdated := must(service.OpenInput[order](t.Context(), client, "orders")).Handler()
+	const body = `{"id":"1","customer":"ann","price":1}`
+	wantText(t, request(outdated, "POST", "/", body), "200 ")
+	wantError(t, g.stop(), job.ErrStopped)
+
+	start(t, "", func(env *stream.Env) {
+		id := func(r renamed) string { return r.ID }
+		stream.ForEach(input.Distinct(env, "orders", id, time.Hour), func(renamed) error { return nil })
+	})
+	answer := request(outdated, "POST", "/", body)
+	wantText(t, answer, "500 ")
+	wantText(t, answer, "the types do not match")
+}
