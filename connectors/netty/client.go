@@ -119,6 +119,8 @@ func (c *NettyClient) run(ctx context.Context) {
 		case refused.why == topicwire.RefusedOld:
 		case refused.why == topicwire.RefusedTaken && taken.IsZero():
 			taken = time.Now()
+			c.in.log.Warn("the job reads nothing while its subscriber name is in use, and fails if that lasts",
+				"topic", c.in.hello.Topic, "limit", nameTakenGrace, "cause", refused)
 		case refused.why == topicwire.RefusedTaken && time.Since(taken) < nameTakenGrace:
 		case refused.why == topicwire.RefusedTaken: // not permanent, because the other job may end
 			c.in.fail(refused)
