@@ -75,8 +75,8 @@ const lostLog = "*dblog.LostError"
 // earlier start of the same program, and has later state.
 const nameTaken = "*service.NameTakenError"
 
-// rolledBack is the type of the failure of a subscriber whose publisher has rolled back what it was started from.
-const rolledBack = "checkpoint.RolledBackError"
+// RolledBack is the type of the failure of a subscriber whose publisher has rolled back what it was started from.
+const RolledBack = "checkpoint.RolledBackError"
 
 // ResumeFrom returns the checkpoint or savepoint with the last state of an ended job, "" if that was not kept. It never
 // returns an older one, from which the job would repeat its output, nor one that its source cannot continue.
@@ -84,7 +84,7 @@ func ResumeFrom(j *scheduler.ArchivedJob) string {
 	if j.Checkpoints == nil || !j.Status.Terminal() {
 		return ""
 	}
-	if j.Status == core.JobFailed && j.Failure != nil && (j.Failure.Type == lostLog || j.Failure.Type == rolledBack) {
+	if j.Status == core.JobFailed && j.Failure != nil && (j.Failure.Type == lostLog || j.Failure.Type == RolledBack) {
 		return ""
 	}
 	all := &j.Checkpoints.Statistics

@@ -17,6 +17,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/change"
+	"github.com/flink-go/flink-go/internal/control/history"
 	"github.com/flink-go/flink-go/internal/control/rescale"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/control/standin"
@@ -24,6 +25,7 @@ import (
 	"github.com/flink-go/flink-go/internal/sys/clip"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	pb "github.com/flink-go/flink-go/rpc/proto"
+	"github.com/flink-go/flink-go/scheduler"
 )
 
 const (
@@ -66,7 +68,7 @@ func (s *Service) observe(ctx context.Context, r catalog.Run) (j job, _ error) {
 	}
 	j.waiting = details.Waiting
 	if f := details.Failure; f != nil {
-		j.failure = clip.Text(f.Message, maxReason)
+		j.failure = reasonOf(f)
 		j.down = !j.runs && time.Since(time.UnixMilli(f.At)) > recoveryTime
 	} else if began := s.began.Load(); began != nil && r.Directory != "" { // Without rows, it is only starting.
 		j.down = !j.runs && min(time.Since(*began), time.Since(time.UnixMilli(details.Start))) > recoveryTime
@@ -102,6 +104,17 @@ func (s *Service) observe(ctx context.Context, r catalog.Run) (j job, _ error) {
 		j.failure = cmp.Or(j.failure, clip.Text(all[0].Message, maxReason))
 	}
 	return j, err
+}
+
+// reasonOf describes the failure of a table's job. The remedies for other jobs name checkpoints, which a table cannot
+// be started from.
+func reasonOf(f *scheduler.FailureInfo) string {
+	if f.Type == history.RolledBack {
+		return "its checkpoints have records that a publisher has rolled back. If the publisher has restarted " +
+			"without its state, restore that and RESUME the table. Otherwise REFRESH the table if its topics have " +
+			"primary keys, or else drop it and create it again"
+	}
+	return clip.Text(f.Message, maxReason)
 }
 
 func (s *Service) observeCheckpoints(ctx context.Context, r catalog.Run, j *job) error {

@@ -7,10 +7,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/catalog"
+	snapshots "github.com/flink-go/flink-go/runtime/checkpoint"
+	"github.com/flink-go/flink-go/scheduler"
 )
 
 // latestCheckpoints answers each request with these statistics.
@@ -20,6 +23,14 @@ func (l latestCheckpoints) RoundTrip(r *http.Request) (*http.Response, error) {
 	body := io.NopCloser(strings.NewReader(`{"latest":{` + string(l) + `}}`))
 	header := http.Header{"Content-Type": {"application/json"}}
 	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: body, Request: r}, nil
+}
+
+func TestRemedyAfterARollbackIsOneForTables(t *testing.T) {
+	failure := scheduler.FailureOf(fmt.Errorf("roll back: %w", new(snapshots.RolledBackError)), time.Now())
+	reason := reasonOf(&failure)
+	if !strings.Contains(reason, "drop it and create it again") || strings.Contains(reason, "savepoint") {
+		t.Error(reason)
+	}
 }
 
 // A job that has rolled back to before its start has deleted the checkpoint that the table knows.
