@@ -99,7 +99,8 @@ releases:
 e2e: $(TOOLS)/sample ## All other tests on real processes: kills, bad input, binaries of the releases
 	$(call stage,$(E2E))
 
-campaigns: $(TOOLS)/sample ## An hour of generated faults, the score of explain and a soak; needs TEST_SIZE=release
+campaigns: export TEST_SIZE = release
+campaigns: $(TOOLS)/sample ## An hour of generated faults, the score of explain and a soak, in the release size
 	$(call stage,$(E2E))
 
 # The last tag halves Google's SDK.
@@ -157,7 +158,8 @@ lint-code: $(LINTER)
 	$(LINTER) run ./cmd/flink-go/_template $(GCS)
 
 # Code is new if it is younger than this check.
-lint-headers: $(TOOLS)/headers ## New code, or that after the commit SINCE, assigns only err in headers of if and switch
+lint-headers: $(TOOLS)/headers ## No assignment without err in an if or switch header of new code (SINCE=commit)
+	@[ "$$(git rev-parse --is-shallow-repository)" = false ] || { echo "This needs a full git clone."; exit 1; }
 	$(TOOLS)/headers $(or $(SINCE),$$(git log -1 --format=%h --diff-filter=A -- tools/headers/main.go))
 
 typecheck: $(TOOLS)/crosscheck ## Go's type checker for the other release platforms

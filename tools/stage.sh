@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs and measures the stages of make test-all. Their logs and times are in .cache/stages.
 #   begin               forgets the last run
-#   resume              keeps the stages that have passed, if the last run had this size and source
+#   resume              keeps the stages that have passed, if the last run had this size, source and settings
 #   run NAME CMD...     runs a stage, with its name before each line of its output
 #   report              prints the times, and fails with the end of each failed stage's log
 set -euo pipefail
@@ -13,10 +13,21 @@ machine() {
     /proc/uptime /proc/stat
 }
 
+tracked_source() { { git rev-parse 'HEAD^{tree}'; git --no-optional-locks diff HEAD; } | git hash-object --stdin; }
+
 # What the result of a stage depends on. Without CI, tests whose servers are missing are skipped.
 inputs() {
-  echo "${TEST_SIZE:-} ${CI:-} $(git rev-parse 'HEAD^{tree}')"
-  { git diff HEAD; git ls-files --others --exclude-standard | git hash-object --stdin-paths; } | git hash-object --stdin
+  tracked_source
+  git ls-files --others --exclude-standard | git hash-object --stdin-paths
+  go env GOFLAGS GOVERSION | sed -E "s/^-vet=off '[^']*' ?//" # make adds these flags
+  env | grep -E '^(TEST_SIZE|CI|SEEDS?|FIRST|PLATFORMS|RAPID_\w+|FLINKGO_\w+|KAFKA_VERSION|MYSQL_VERSIONS)=' | sort
+}
+
+# A stage counts only for the source with which the run has begun.
+check_source() {
+  [ "$(tracked_source)" != "$(head -1 "$dir/inputs")" ] || return 0
+  echo "The source was edited during this run, so this stage does not count: start the run again."
+  return 1
 }
 
 case ${1:-} in
@@ -43,7 +54,7 @@ run)
   (
     stage=$BASHPID
     tail -n +1 -f -s 0.2 --pid $stage "$dir/$name.log" &
-    { time "${@:3}" >>"$dir/$name.log" 2>&1; } 2>"$dir/$name.time" || exit
+    { time { check_source && "${@:3}" && check_source; } >>"$dir/$name.log" 2>&1; } 2>"$dir/$name.time" || exit
   ) | sed -u "s/^/[$name] /" || status=$?
   echo "$name $status ${start% *} $(tail -1 "$dir/$name.time")" >>"$dir/stages"
   [ $status = 0 ] || echo "[$name] STAGE FAILED"

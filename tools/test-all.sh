@@ -6,7 +6,8 @@ set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 unset MAKEFLAGS MAKELEVEL
 
-stages() { for target; do tools/stage.sh run "$target" make -k --no-print-directory "$target"; done; }
+# A server that a stage leaves behind must not keep the lock in descriptor 9.
+stages() { for target; do tools/stage.sh run "$target" make -k --no-print-directory "$target" 9>&-; done; }
 
 if [ "${1:-}" = idle ]; then
   # Linux shares the processors between sessions first, and each server has its own.
@@ -18,13 +19,24 @@ if [ $# -gt 0 ]; then
   exit
 fi
 
+if ! git rev-parse --quiet --verify HEAD >/dev/null; then
+  echo "These tests need a git clone, because they build the releases from its history." >&2
+  exit 2
+fi
+mkdir -p .cache
+exec 9>.cache/test-all.lock
+if ! flock --nonblock 9; then
+  echo "Another make test-all or make test-long is running in this checkout: wait for it, or use another clone." >&2
+  exit 2
+fi
+
 sessions=()
 in_background() {
   setsid env --default-signal=INT,QUIT "$@" &
   sessions+=("-$!")
 }
 when_idle() { in_background nice -n 19 tools/test-all.sh idle "$@"; }
-trap 'kill -- "${sessions[@]}" 2>/dev/null; exit 130' INT TERM
+trap 'kill -- "${sessions[@]}" 2>/dev/null; exit 130' HUP INT TERM
 
 if [ "$TEST_SIZE" = release ]; then tools/stage.sh resume; else tools/stage.sh begin; fi || exit
 when_idle programs releases

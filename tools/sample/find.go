@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"maps"
 	"path"
 	"regexp"
@@ -28,14 +29,18 @@ var (
 		`\tprereq\.From\(t, prereq\.Release, "(.*)"\))?`)
 	browserTest = regexp.MustCompile(`(?m)^test\("([^:"]+)`)
 	tagged      = regexp.MustCompile(`(?m)^//go:build (.* )?e2e\b`)
+	directive   = regexp.MustCompile(`(?m)^(?://|#) ?ci:.*\n.*`)
+	effective   = regexp.MustCompile(`^(?://ci:always\nfunc |#ci:always\n)`)
 )
 
 // findTests returns by stage the tests that make test does not run, or runs in a smaller form.
 func findTests(files git.Files) map[string][]*test {
-	// All tests of test/sql have larger forms. Elsewhere, the tag e2e may replace a fake server by a real one.
+	// All tests of test/sql have larger forms. Elsewhere, the tag e2e may replace a fake server by a real one, or a
+	// test without that tag may begin at the size ci.
 	whole := map[string]bool{"test/sql": true}
 	for file, text := range files {
-		if strings.HasPrefix(text, "//go:build !e2e") {
+		beginsAtCI := strings.Contains(text, "prereq.From(t, prereq.CI,") && !tagged.MatchString(head(text))
+		if strings.HasPrefix(text, "//go:build !e2e") || beginsAtCI {
 			whole[path.Dir(file)] = true
 		}
 	}
@@ -50,6 +55,19 @@ func findTests(files git.Files) map[string][]*test {
 		}
 	}
 	return stages
+}
+
+// checkDirectives refuses one that would be ignored, because its test would then run less often than its author thinks.
+func checkDirectives(files git.Files) error {
+	for _, file := range slices.Sorted(maps.Keys(files)) {
+		for _, found := range directive.FindAllString(files[file], -1) {
+			if !effective.MatchString(found) {
+				return fmt.Errorf("%s has %q: write //ci:always directly above the test, or #ci:always in a script",
+					file, found)
+			}
+		}
+	}
+	return nil
 }
 
 // head returns what precedes the package clause of a Go file.

@@ -39,6 +39,9 @@ func run(args []string, out, log io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if err := checkDirectives(files); err != nil {
+		return err
+	}
 	stage, stages := args[0], findTests(files)
 	if stage == race || stage == "plan" {
 		stages[race], err = racePackages(files)

@@ -96,3 +96,23 @@ func TestTestsAreFoundWithTheirDeclarations(t *testing.T) {
 		}
 	}
 }
+
+func TestADirectiveWithoutEffectIsRefused(t *testing.T) {
+	for text, isRight := range map[string]bool{
+		"//ci:always\nfunc TestA(": true, "#ci:always\nexec run": true,
+		"//ci:allways\nfunc TestA(": false, "// ci:always\nfunc TestA(": false, "# ci:always\nexec run": false,
+		"//ci:always // why\nfunc TestA(": false, "//ci:always\n// TestA kills.\nfunc TestA(": false,
+	} {
+		if err := checkDirectives(git.Files{"a_test.go": text}); (err == nil) != isRight {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestATestThatBeginsAtTheSizeCIHasAStage(t *testing.T) {
+	const text = "package a\nfunc TestA(t *testing.T) {\n\tprereq.From(t, prereq.CI, why)"
+	stages := findTests(git.Files{"a/a_test.go": text})
+	if len(stages["servers"]) != 1 {
+		t.Errorf("the stages are %v", stages)
+	}
+}

@@ -2,11 +2,13 @@ package prereq
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"hash/crc32"
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -22,9 +24,19 @@ const (
 
 var ascending = []RunSize{quick, CI, Release}
 
+// setting reads an environment variable. go test notices only those that are read while tests run, and would report
+// the cached result of another size. So a package that reads one earlier gives up the log on which that cache relies.
+func setting(name string) string {
+	isLog := func(argument string) bool { return strings.HasPrefix(argument, "-test.testlogfile=") }
+	if !flag.Parsed() && slices.ContainsFunc(os.Args, isLog) {
+		os.Args = slices.DeleteFunc(os.Args, isLog)
+	}
+	return os.Getenv(name)
+}
+
 // requested panics on an unknown size, because a misspelled release check would pass with the quick tests.
 func requested() RunSize {
-	size := cmp.Or(RunSize(os.Getenv("TEST_SIZE")), quick)
+	size := cmp.Or(RunSize(setting("TEST_SIZE")), quick)
 	if !slices.Contains(ascending, size) {
 		panic(fmt.Sprintf("TEST_SIZE is %q: use one of %q", size, ascending))
 	}
@@ -75,15 +87,15 @@ func LargeForRace(t testing.TB) {
 
 // Day returns the number that selects the samples of a run. CI sets it in TEST_DAY, and elsewhere it is 0.
 func Day() uint64 {
-	day, err := strconv.ParseUint(cmp.Or(os.Getenv("TEST_DAY"), "0"), 10, 64)
+	day, err := strconv.ParseUint(cmp.Or(setting("TEST_DAY"), "0"), 10, 64)
 	if err != nil {
 		panic(fmt.Sprint("TEST_DAY must be a number: ", err))
 	}
 	return day
 }
 
-// InSample reports whether a case runs, where about one in n do. Each name has its turn once in n days, and the release
-// size runs all.
+// InSample reports whether a case runs, where about one in n do. The release size runs all. In a test of CI's sample,
+// each name has its turn once in n days; the quick size always runs the same ones.
 func InSample(name string, n uint64) bool {
 	return Long() || uint64(crc32.ChecksumIEEE([]byte(name)))%n == Day()%n
 }

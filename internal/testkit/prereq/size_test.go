@@ -4,7 +4,9 @@ package prereq
 
 import (
 	"fmt"
+	"os/exec"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -45,6 +47,16 @@ func TestEachCaseHasOneTurn(t *testing.T) {
 			if turns != want {
 				t.Errorf("TEST_SIZE=%s: case %d runs on %d of %d days, want %d", size, i, turns, n, want)
 			}
+		}
+	}
+}
+
+func TestResultOfAnotherSizeIsNotTakenFromTheCache(t *testing.T) {
+	for _, size := range []RunSize{quick, Release} {
+		t.Setenv("TEST_SIZE", string(size))
+		out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "./testdata/early").CombinedOutput()
+		if strings.Contains(string(out), "the long form has run") != (size == Release) || size == quick && err != nil {
+			t.Errorf("TEST_SIZE=%s: %v\n%s", size, err, out)
 		}
 	}
 }
