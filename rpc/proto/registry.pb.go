@@ -2995,7 +2995,7 @@ const file_rpc_proto_registry_proto_rawDesc = "" +
 	"\fsince_millis\x18\x04 \x01(\x03R\vsinceMillis\x12\x1d\n" +
 	"\n" +
 	"trigger_id\x18\x05 \x01(\tR\ttriggerId\x12\x1b\n" +
-	"\tjob_graph\x18\x06 \x01(\fR\bjobGraph\"\xb2\x04\n" +
+	"\tjob_graph\x18\x06 \x01(\fR\bjobGraph\"\xb8\x04\n" +
 	"\x12CheckpointPointers\x12;\n" +
 	"\tcompleted\x18\x01 \x03(\v2\x1d.flinkgo.v1.CheckpointPointerR\tcompleted\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x03R\x04next\x128\n" +
@@ -3014,7 +3014,7 @@ const file_rpc_proto_registry_proto_rawDesc = "" +
 	" \x01(\x03R\vnumRestored\x122\n" +
 	"\acommits\x18\f \x03(\v2\x18.flinkgo.v1.VertexCommitR\acommits\x129\n" +
 	"\bobsolete\x18\r \x03(\v2\x1d.flinkgo.v1.CheckpointPointerR\bobsolete\x12%\n" +
-	"\x0eobsolete_files\x18\x0e \x03(\tR\robsoleteFiles\"J\n" +
+	"\x0eobsolete_files\x18\x0e \x03(\tR\robsoleteFilesJ\x04\b\x0f\x10\x10\"J\n" +
 	"\fVertexCommit\x12\x16\n" +
 	"\x06vertex\x18\x01 \x01(\fR\x06vertex\x12\"\n" +
 	"\ftransactions\x18\x02 \x03(\fR\ftransactions\"T\n" +

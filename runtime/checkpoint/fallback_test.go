@@ -122,3 +122,11 @@ func TestNoRollbackUndoesARefill(t *testing.T) {
 		}
 	}
 }
+
+func TestUnsettledCheckpointsDoNotHoldUpARefill(t *testing.T) {
+	x := inherit(t)
+	x.c.cfg.Settings.MaxUnsettled = 2
+	x.after(10 * time.Second)
+	x.c.Refilled()
+	x.after(0, "trigger 5: source0 source1")
+}

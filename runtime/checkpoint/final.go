@@ -160,9 +160,10 @@ func (c *Coordinator) expired(p *pending) {
 // starts.
 func (c *Coordinator) awaitsFinality() bool { return slices.ContainsFunc(c.pending, c.needsFinality) }
 
-// tooManyUnsettled reports whether MaxUnsettled completed checkpoints are waiting to be final.
+// tooManyUnsettled reports whether MaxUnsettled completed checkpoints are waiting to be final. Those that a
+// refill replaces do not count, because only the next checkpoint can settle them.
 func (c *Coordinator) tooManyUnsettled() bool {
-	if !c.final.provisional() {
+	if !c.final.provisional() || c.final.refilling {
 		return false
 	}
 	waiting := 0

@@ -23,7 +23,7 @@ func (c *Coordinator) Hurry(now time.Time, after int64) []Effect {
 	return c.takeEffects()
 }
 
-// Remind asks upstream jobs for a checkpoint if a savepoint or the checkpoint of a rescale only waits to become final.
+// Remind asks upstream jobs for a checkpoint if a pending one only waits to become final; see needsFinality.
 // The caller repeats the call while waits is true: an upstream job that restarts forgets the request, and a source
 // paused at the barrier learns of a rollback only through this request.
 func (c *Coordinator) Remind(now time.Time, checkpoint int64) (effects []Effect, waits bool) {
