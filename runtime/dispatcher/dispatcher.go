@@ -355,10 +355,13 @@ func (d *Dispatcher) reserve(job *graph.JobGraph, dg digest) (admission, error) 
 // store makes a submission durable: it replicates the program first, and then writes the job to the registry.
 func (d *Dispatcher) store(r *jobManagerRunner) {
 	d.endpoint.Assert()
-	dropping := d.deleting[r.job.Program.Blob]
+	dropping, taken := d.deleting[r.job.Program.Blob], d.takenNames(r.job)
 	rpc.Await(d.endpoint, func(ctx context.Context) (*record, error) {
 		raw, err := encodeGraph(r.job)
 		if err != nil {
+			return nil, err
+		}
+		if err := awaitNames(ctx, taken); err != nil {
 			return nil, err
 		}
 		if err := d.checkTopics(ctx, r.job, r.job.Restore.Path != ""); err != nil {

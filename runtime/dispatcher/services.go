@@ -2,8 +2,11 @@ package dispatcher
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
@@ -13,23 +16,71 @@ import (
 	"github.com/flink-go/flink-go/runtime/registry"
 )
 
+// endingGrace is how long a submission waits for the end of the job that has one of its names. The client may have
+// heard of that end before the Dispatcher.
+const endingGrace = 3 * time.Second
+
+// servicesOf returns the views and pushed inputs of a job.
+func servicesOf(job *graph.JobGraph) (names []servicewire.Name) {
+	add := func(kind servicewire.Kind, name string) {
+		if name != "" {
+			names = append(names, servicewire.Name{Kind: kind, Text: name})
+		}
+	}
+	for i := range job.Vertices {
+		for _, op := range job.Vertices[i].Operators {
+			add(servicewire.Input, op.Input)
+			add(servicewire.View, op.View)
+		}
+	}
+	return names
+}
+
 // serviceEntries returns the names that the views and pushed inputs of graphs have among the topics.
 func serviceEntries(jobs ...*graph.JobGraph) map[string]bool {
 	entries := map[string]bool{}
-	add := func(kind servicewire.Kind, name string) {
-		if name != "" {
-			entries[servicewire.Name{Kind: kind, Text: name}.Entry()] = true
-		}
-	}
 	for _, job := range jobs {
-		for i := range job.Vertices {
-			for _, op := range job.Vertices[i].Operators {
-				add(servicewire.Input, op.Input)
-				add(servicewire.View, op.View)
-			}
+		for _, name := range servicesOf(job) {
+			entries[name.Entry()] = true
 		}
 	}
 	return entries
+}
+
+// takenName is a view or input of a new job that another job has.
+type takenName struct {
+	ended   <-chan struct{} // of that job
+	refusal error
+}
+
+// takenNames returns those of a job that is being submitted.
+func (d *Dispatcher) takenNames(job *graph.JobGraph) (taken []takenName) {
+	for _, name := range servicesOf(job) {
+		for _, r := range d.runners {
+			isOther := r.id != job.ID && job.RefillOf == core.JobID{} && r.job.RefillOf == core.JobID{}
+			if isOther && r.final == nil && !r.cancel.Load() && slices.Contains(servicesOf(r.job), name) {
+				taken = append(taken, takenName{r.ended, core.E("", core.Invalid, "", fmt.Errorf("job %q (%s) is "+
+					"running, and has the %s: upgrade or stop that job, or give this program's %s another name",
+					r.job.Name, r.id, name, name.Kind))})
+			}
+		}
+	}
+	return taken
+}
+
+// awaitNames refuses a submission unless the jobs that have its names end at once. It runs on any goroutine.
+func awaitNames(ctx context.Context, taken []takenName) error {
+	ctx, cancel := context.WithTimeout(ctx, endingGrace)
+	defer cancel()
+	var refusals []error
+	for _, name := range taken {
+		select {
+		case <-name.ended:
+		case <-ctx.Done():
+			refusals = append(refusals, name.refusal)
+		}
+	}
+	return errors.Join(refusals...)
 }
 
 // releaseServices deletes the entries of the views and inputs that a job no longer has after a move. Clients would

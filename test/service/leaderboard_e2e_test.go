@@ -207,7 +207,7 @@ rest.auth.token-file: $SITE/certs/rest.token`)
 	if strings.Contains(s.run("topics"), "spent") {
 		t.Error("a view is listed as a topic")
 	}
-	wantText(t, fmt.Sprint(s.try("run", s.example)), "has that name")
+	wantText(t, fmt.Sprint(s.try("run", "-d", s.example)), `is running, and has the input "orders"`)
 
 	s.run("savepoint", "leaderboard", s.dir+"/older")
 	wantSpent(t, spent, "ann", 8, must(orders.Send(ctx, order{"2", "ann", 1})))
@@ -242,7 +242,8 @@ func TestDrainPostsWhatIsLeft(t *testing.T) {
 	wantText(t, alerts.await(t, len(batch)), fmt.Sprint(batch))
 }
 
-// Both jobs start from the last savepoint, and the second gets its slots when the first has acknowledged more.
+// Both jobs start from the last savepoint, and the second gets its slots when the first has acknowledged more. They run
+// on two clusters with one checkpoint directory, because one cluster would refuse the second at its submission.
 func TestJobThatHasWaitedForItsSlotsIsCheckedAgain(t *testing.T) {
 	s, ctx := newSite(t), t.Context()
 	s.startCluster("")
@@ -252,18 +253,25 @@ func TestJobThatHasWaitedForItsSlotsIsCheckedAgain(t *testing.T) {
 	orders, spent := openShop(t, client)
 	must(orders.Send(ctx, order{"1", "ann", 1}))
 	s.run("stop", "-p", s.dir+"/stopped", "leaderboard")
-	run := func(from string) string {
-		return regexp.MustCompile(`JobID (\w+)`).FindStringSubmatch(s.run("run", "-d", "-p", "3", "-s", from, s.example))[1]
+	run := func(on *site, args ...string) string {
+		flags := []string{"run", "-d", "-p", "3", "-Dexecution.checkpointing.dir=file://" + s.dir + "/checkpoints"}
+		return regexp.MustCompile(`JobID (\w+)`).FindStringSubmatch(on.run(append(flags, args...)...))[1]
 	}
+	other := newSite(t)
+	other.startCluster("")
+	occupant := run(other, filepath.Join(must(programs.Build(ctx, "./test/e2e/programs/renamed")), "renamed"))
+	other.awaitViews("seen")
 	stopped := must(filepath.Glob(s.dir + "/stopped/*"))[0]
-	first, second := run(stopped), run(stopped)
+	second, first := run(other, "-s", stopped, s.example), run(s, "-s", stopped, s.example)
 	must(orders.Send(ctx, order{"2", "ann", 1}))
 	last := regexp.MustCompile(`run -s (\S+)`).FindStringSubmatch(s.run("cancel", first))[1]
-	for deadline := time.Now().Add(patience); !strings.Contains(s.run("list", "-a"), "FAILED"); <-time.After(time.Second) {
+	other.run("cancel", occupant)
+	hasFailed := func() bool { return strings.Contains(other.run("list", "-a"), "FAILED") }
+	for deadline := time.Now().Add(patience); !hasFailed(); <-time.After(time.Second) {
 		if time.Now().After(deadline) {
-			t.Fatal("the second job runs: ", s.run("explain", second))
+			t.Fatal("the second job runs: ", other.run("explain", second))
 		}
 	}
-	run(last)
+	run(s, "-s", last, s.example)
 	wantSpent(t, spent, "ann", 3, must(orders.Send(ctx, order{"3", "ann", 1})))
 }
