@@ -7,6 +7,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/jobfolder"
+	"github.com/flink-go/flink-go/internal/engine/drops"
 	"github.com/flink-go/flink-go/rpc"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
@@ -130,7 +131,7 @@ func (c *checkpoints) folderAbsent(o observation) {
 	w, now := &c.watch, time.Now()
 	if w.absentSince.IsZero() {
 		w.absentSince = now
-		c.m.log.Warn("the folder of checkpoints is gone", keyCause, c.notSeen(o.change))
+		drops.Waiting(c.m.log, "the folder of checkpoints is gone", keyCause, c.notSeen(o.change))
 		if jobfolder.IsPath(c.folder) {
 			w.refusal = c.notSeen(o.change)
 			c.run(c.core.Renew(now)) // It fails, so that an idle job shows the cause too.
@@ -159,7 +160,8 @@ func (c *checkpoints) claimAgain() {
 	}, func(known *sighting, err error) {
 		w.marking = false
 		if err == nil {
-			c.m.log.Warn("the folder of checkpoints is claimed again, and gets the whole state", "folder", c.folder)
+			drops.Waiting(c.m.log, "the folder of checkpoints is claimed again, and gets the whole state",
+				"folder", c.folder)
 			w.known.Store(known)
 			w.absentSince, w.refusal = time.Time{}, nil
 			c.demandProof()

@@ -17,6 +17,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/connectors/input"
 	"github.com/flink-go/flink-go/connectors/view"
+	"github.com/flink-go/flink-go/internal/engine/drops"
 )
 
 // sell runs the shop for one order, after which ann has spent total. It returns the savepoint.
@@ -186,4 +187,25 @@ func TestStopDuringTheStartIsNoFailure(t *testing.T) {
 		cancel()
 		wantError(t, err, job.ErrStopped)
 	}
+}
+
+func TestServiceTellsThatItsFolderIsGone(t *testing.T) {
+	var log transcript
+	dir := t.TempDir() + "/state"
+	quiet := slog.New(drops.WarningsOnly(slog.NewTextHandler(&log, nil))) // as without job.Logger
+	ctx, stop := context.WithTimeout(t.Context(), patience)
+	defer stop()
+	ready, ended := make(chan *job.Running, 1), make(chan error, 1)
+	go func() {
+		build := func(env *stream.Env) { shop(env.Checkpointing(stream.Every(50 * time.Millisecond))) }
+		_, err := job.Execute(ctx, "shop", build, job.Guest(), job.Resume(dir), job.Logger(quiet),
+			job.OnReady(func(r *job.Running) { ready <- r }))
+		ended <- err
+	}()
+	orders, _ := openShop(t, (<-ready).Client())
+	must(orders.Send(ctx, order{"1", "ann", 1}))
+	wantError(t, os.Rename(dir, dir+".away"), nil)
+	eventually(t, "a warning", func() bool { return strings.Contains(log.String(), "folder of checkpoints is gone") })
+	stop()
+	<-ended
 }
