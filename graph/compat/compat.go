@@ -137,6 +137,8 @@ func Check(was []Operator, job *graph.JobGraph) *Report {
 		v, now := vertexOf(job, op.ID)
 		switch {
 		case len(op.Sections) == 0, now == nil && Disposable(op.Sections):
+		case now == nil && strings.HasPrefix(op.UID, "input:") && strings.HasSuffix(op.UID, ":ids"):
+			c.add("", "", Dropped, "the input forgets its IDs, so a record that is sent again counts twice")
 		case now == nil:
 			c.add("", "", Dropped)
 		case op.keyed() && v.MaxParallelism != op.MaxParallelism:

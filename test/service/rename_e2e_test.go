@@ -3,6 +3,7 @@
 package service
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -72,15 +73,32 @@ func TestRemediesOfARenamedAndOfARepeatedStart(t *testing.T) {
 	s.run("run", "-d", "-s", last, s.example)
 	orders, spent := openShop(t, client)
 	wantSpent(t, spent, "ann", 2, must(orders.Send(t.Context(), order{"2", "ann", 1})))
-	// With another directory, the job passes the check of its input's last snapshot, and fails when it claims the name.
-	out, _ = s.try("run", "-Dexecution.checkpointing.dir=file://"+s.dir+"/other", "-s", last, s.example)
-	wantText(t, out, "has that name: choose another")
-	second := regexp.MustCompile(`JobID ([0-9a-f]{32})`).FindStringSubmatch(out)
-	if second == nil {
-		t.Fatalf("no job in %s", out)
-	}
-	out = s.run("explain", second[1])
-	if strings.Contains(out, "Resume it") {
-		t.Errorf("the first job has later state: %s", out)
-	}
+	// With another directory, the job would pass the check of its input's last snapshot.
+	out, err := s.try("run", "-d", "-Dexecution.checkpointing.dir=file://"+s.dir+"/other", "-s", last, s.example)
+	wantText(t, err, "exit status")
+	wantText(t, out, `is running, and has the view "spent"`)
+}
+
+func TestRemovedInputDoesNotLeadBackToAnOldCheckpoint(t *testing.T) {
+	s, client, renamed := startShop(t)
+	wantText(t, s.run("upgrade", "-n", "leaderboard", renamed), "a record that is sent again counts twice")
+	s.run("rollback", "-n", "leaderboard")
+	last := regexp.MustCompile(`run -s (\S+)`).FindStringSubmatch(s.run("cancel", "leaderboard"))[1]
+	s.run("run", "-d", "-s", last, s.example)
+	orders, spent := openShop(t, client)
+	wantSpent(t, spent, "bob", 2, must(orders.Send(t.Context(), order{"2", "bob", 2})))
+	s.run("upgrade", "-n", "leaderboard", renamed)
+	s.awaitViews("seen")
+}
+
+func TestInputThatGetsItsOldNameBackTellsWhatItsRemedyCosts(t *testing.T) {
+	s, _, renamed := startShop(t)
+	last := regexp.MustCompile(`run -s (\S+)`).FindStringSubmatch(s.run("cancel", "leaderboard"))[1]
+	s.run("run", "-d", "-n", "-s", last, renamed)
+	s.awaitViews("seen")
+	out, err := s.try("upgrade", "-n", "leaderboard", s.example)
+	wantText(t, err, "exit status")
+	wantText(t, out, "That gives up whatever only ")
+	wantError(t, os.RemoveAll(s.dir+"/checkpoints/_input-orders"), nil)
+	s.run("upgrade", "-n", "leaderboard", s.example)
 }

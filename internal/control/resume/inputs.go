@@ -113,13 +113,16 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 		case last.isReachedBy(from):
 			continue
 		}
-		start := "without state"
+		start, advice := "without state", in.advise(ctx, last, remedy)
 		if from != nil {
 			start = "from " + from.URL
 		}
+		if from != nil && from.GetCheckpoint() > last.Checkpoint { // The input may have had another name since.
+			advice += ". That gives up whatever only " + from.URL + " has, such as the records of other inputs"
+		}
 		return core.E("", core.Invalid, "", fmt.Errorf("a start %s would lose what input %q has acknowledged in "+
-			"job %q (%s). %s. If there are no such records, or to give them up, delete the folder %s",
-			start, name, last.JobName, last.Job, in.advise(ctx, last, remedy), folder))
+			"job %q (%s). %s. If the input has no such records, or to give them up, delete the folder %s",
+			start, name, last.JobName, last.Job, advice, folder))
 	}
 	return nil
 }
@@ -134,6 +137,23 @@ func (in Inputs) CheckClaim(ctx context.Context, from *checkpoint.Metadata) erro
 		return core.E("", core.Invalid, "", fmt.Errorf("the job would delete %s, which has the only copy of what "+
 			"input %q has acknowledged, and it has no such input. Give the input that name again, or start without "+
 			"claiming. To give up the records, delete the folder %s", from.URL, name, folder))
+	})
+}
+
+// ReleaseRemoved deletes the pointers of the inputs that an upgrade has taken from the job. The job's later snapshots
+// have nothing of these inputs, so a start that followed such a pointer would only go back in time.
+func (in Inputs) ReleaseRemoved(ctx context.Context) error {
+	return in.forOthers(ctx, func(name string, last *pointer, _ string) error {
+		if last.Job != in.Job.ID {
+			return nil
+		}
+		folder, numbers, err := in.open(ctx, name)
+		for _, n := range slices.Sorted(slices.Values(numbers)) { // An older one must not come into force.
+			if err == nil {
+				err = folder.Delete(ctx, strconv.Itoa(n))
+			}
+		}
+		return err
 	})
 }
 
