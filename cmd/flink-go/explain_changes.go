@@ -64,7 +64,8 @@ func changeLines(c *rest.Change) []string {
 		{"failure", c.Failure},
 	} {
 		if detail[1] != "" {
-			lines = append(lines, "    "+detail[0]+": "+detail[1])
+			text := "    " + detail[0] + ": " + strings.ReplaceAll(detail[1], "\n", "\n      ")
+			lines = append(lines, strings.Split(text, "\n")...)
 		}
 	}
 	return lines

@@ -62,8 +62,8 @@ func Compare(wasTraits, nowTraits string) Finding {
 		f.Text = "its key function " + f.Text +
 			", so records with a new key start without state, and the old state stays under its old keys"
 	} else if f.Text != "" {
-		f.Text = "its key function " + f.Text + ". Nothing is to be done if every record has the same key as " +
-			"before. A record with another key would not find its state, so keep the old function then"
+		f.Text = "its key function " + f.Text + ". A record whose key has changed does not find its state, and " +
+			"flink-go cannot rule that out: if any key may differ, keep the old function or roll the upgrade back"
 	}
 	return f
 }
