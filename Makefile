@@ -103,7 +103,7 @@ campaigns: export TEST_SIZE = release
 campaigns: $(TOOLS)/sample ## An hour of generated faults, the score of explain and a soak, in the release size
 	$(call stage,$(E2E))
 
-# The last tag halves Google's SDK.
+# With the tag disable_grpc_modules, only half of Google's cloud SDK is compiled.
 servers: $(TOOLS)/sample ## Connectors, formats and storage against real servers (Kafka, PostgreSQL, S3, ...) and Python
 	$(call stage,-tags 'e2e gcs disable_grpc_modules' $(call more_packages,1))
 
@@ -157,7 +157,7 @@ lint-code: $(LINTER)
 	@# The pattern ./... leaves out these two.
 	$(LINTER) run ./cmd/flink-go/_template $(GCS)
 
-# Code is new if it is younger than this check.
+# Code is new if it was written after the commit that added tools/headers.
 lint-headers: $(TOOLS)/headers ## No assignment without err in an if or switch header of new code (SINCE=commit)
 	@[ "$$(git rev-parse --is-shallow-repository)" = false ] || { echo "This needs a full git clone."; exit 1; }
 	$(TOOLS)/headers $(or $(SINCE),$$(git log -1 --format=%h --diff-filter=A -- tools/headers/main.go))

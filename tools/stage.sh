@@ -13,19 +13,26 @@ machine() {
     /proc/uptime /proc/stat
 }
 
-tracked_source() { { git rev-parse 'HEAD^{tree}'; git --no-optional-locks diff HEAD; } | git hash-object --stdin; }
+# Prints a hash of the names and contents of the untracked files that match the patterns, and of all tracked ones.
+source_hash() {
+  {
+    git rev-parse 'HEAD^{tree}'
+    git --no-optional-locks diff HEAD
+    git ls-files -z --others --exclude-standard -- "$@" | xargs -0 -r sha256sum --
+  } | git hash-object --stdin
+}
 
 # What the result of a stage depends on. Without CI, tests whose servers are missing are skipped.
 inputs() {
-  tracked_source
-  git ls-files --others --exclude-standard | git hash-object --stdin-paths
-  go env GOFLAGS GOVERSION | sed -E "s/^-vet=off '[^']*' ?//" # make adds these flags
-  env | grep -E '^(TEST_SIZE|CI|SEEDS?|FIRST|PLATFORMS|RAPID_\w+|FLINKGO_\w+|KAFKA_VERSION|MYSQL_VERSIONS)=' | sort
+  source_hash '*.go'
+  source_hash .
+  go env GOFLAGS GOVERSION GOARCH CGO_ENABLED | sed -E "s/^-vet=off '[^']*' ?//" # make adds these flags
+  env | grep -E '^(TEST_SIZE|CI|SEEDS?|FIRST|SINCE|PLATFORMS|RAPID_\w+|FLINKGO_\w+|KAFKA_VERSION|MYSQL_VERSIONS)=' | sort
 }
 
-# A stage counts only for the source with which the run has begun.
+# A stage counts only for the source with which the run has begun. Tests may leave files other than Go source.
 check_source() {
-  [ "$(tracked_source)" != "$(head -1 "$dir/inputs")" ] || return 0
+  [ "$(source_hash '*.go')" != "$(head -1 "$dir/inputs")" ] || return 0
   echo "The source was edited during this run, so this stage does not count: start the run again."
   return 1
 }

@@ -25,11 +25,11 @@ type test struct {
 }
 
 var (
-	goTest = regexp.MustCompile(`(?m)^(//ci:always\n)?func ((?:Test|Fuzz|Example)\w*)\((?:.*\{\n` +
-		`\tprereq\.From\(t, prereq\.Release, "(.*)"\))?`)
+	goTest = regexp.MustCompile(`(?m)^(//ci:always\n)?func ((?:Test|Fuzz|Example)[\pL\pN_]*)\((?:.*\{\n` +
+		`(?:\tt\.Parallel\(\)\n)?\tprereq\.From\(t, prereq\.Release, "(.*)"\))?`)
 	browserTest = regexp.MustCompile(`(?m)^test\("([^:"]+)`)
-	tagged      = regexp.MustCompile(`(?m)^//go:build (.* )?e2e\b`)
-	directive   = regexp.MustCompile(`(?m)^(?://|#) ?ci:.*\n.*`)
+	tagged      = regexp.MustCompile(`(?m)^//go:build (.*[ (])?e2e\b`)
+	directive   = regexp.MustCompile(`(?mi)^\t*(?://|#) ?ci:.*\n.*`)
 	effective   = regexp.MustCompile(`^(?://ci:always\nfunc |#ci:always\n)`)
 )
 
@@ -39,7 +39,7 @@ func findTests(files git.Files) map[string][]*test {
 	// test without that tag may begin at the size ci.
 	whole := map[string]bool{"test/sql": true}
 	for file, text := range files {
-		beginsAtCI := strings.Contains(text, "prereq.From(t, prereq.CI,") && !tagged.MatchString(head(text))
+		beginsAtCI := strings.Contains(text, ", prereq.CI,") && !tagged.MatchString(head(text))
 		if strings.HasPrefix(text, "//go:build !e2e") || beginsAtCI {
 			whole[path.Dir(file)] = true
 		}

@@ -102,6 +102,7 @@ func TestADirectiveWithoutEffectIsRefused(t *testing.T) {
 		"//ci:always\nfunc TestA(": true, "#ci:always\nexec run": true,
 		"//ci:allways\nfunc TestA(": false, "// ci:always\nfunc TestA(": false, "# ci:always\nexec run": false,
 		"//ci:always // why\nfunc TestA(": false, "//ci:always\n// TestA kills.\nfunc TestA(": false,
+		"//CI:always\nfunc TestA(": false, "func TestA() {\n\t//ci:always\n": false,
 	} {
 		if err := checkDirectives(git.Files{"a_test.go": text}); (err == nil) != isRight {
 			t.Errorf("%q: %v", text, err)
@@ -114,5 +115,14 @@ func TestATestThatBeginsAtTheSizeCIHasAStage(t *testing.T) {
 	stages := findTests(git.Files{"a/a_test.go": text})
 	if len(stages["servers"]) != 1 {
 		t.Errorf("the stages are %v", stages)
+	}
+}
+
+func TestTestsAreFoundInEachSpelling(t *testing.T) {
+	const text = "//go:build (e2e && linux) || (e2e && darwin)\n\npackage a\n" +
+		"func TestÜber(t *testing.T) {\n\tt.Parallel()\n\tprereq.From(t, prereq.Release, \"slow\")\n"
+	found := findTests(git.Files{"a/a_test.go": text})["servers"]
+	if len(found) != 1 || found[0].name != "TestÜber" || found[0].onlyRelease != "slow" {
+		t.Errorf("found %+v", found)
 	}
 }

@@ -94,8 +94,8 @@ func Day() uint64 {
 	return day
 }
 
-// InSample reports whether a case runs, where about one in n do. The release size runs all. In a test of CI's sample,
-// each name has its turn once in n days; the quick size always runs the same ones.
+// InSample reports whether a case runs, where about one in n do. In CI's sample the day selects them, and the quick
+// size always runs the same ones. Only the release size is sure to run each.
 func InSample(name string, n uint64) bool {
 	return Long() || uint64(crc32.ChecksumIEEE([]byte(name)))%n == Day()%n
 }
