@@ -168,7 +168,7 @@ func (r *role) endResume(
 	switch stopped, err := run.End(ctx); {
 	case err != nil:
 		return nil, &ExecutionError{JobID: run.Job, Status: core.JobFinished,
-			Err: fmt.Errorf("delete outdated checkpoints in %s: %w", run.Dir, err)}
+			Err: fmt.Errorf("its directory %s was not cleaned up: %w", run.Dir, err)}
 	case stopped:
 		return nil, ErrStopped
 	}

@@ -247,7 +247,6 @@ func (c *checkpoints) carryOut(e checkpoint.Effect) {
 		c.completed(e)
 		if e.Final {
 			c.advanceInputs(e.Checkpoint)
-			c.releaseInputs(e.Checkpoint)
 		}
 		if m.cfg.Journal == nil {
 			m.applySeat(m.seat.Committing())

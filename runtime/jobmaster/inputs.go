@@ -27,7 +27,6 @@ type inputPointers struct {
 	// Owned by the JobMaster's goroutine:
 	final     int64
 	advancing bool
-	released  bool // see releaseInputs
 }
 
 // outdatedStartError says that another job has served an input since this job's snapshot was taken.
@@ -46,9 +45,12 @@ func howToContinue(_, url string) string {
 
 // checkInputs refuses a new job that would leave acknowledged records behind.
 func (c *checkpoints) checkInputs(ctx context.Context, found *startState) error {
-	c.inputPointers.from = found.meta // No checkpoint has begun yet.
 	inputs, ok := c.inputs()
-	if !ok || c.plan.HasRun {
+	if !ok {
+		return nil
+	}
+	c.inputPointers.from = found.meta // No checkpoint has begun yet.
+	if c.plan.HasRun {
 		return nil
 	}
 	return retryStorage(ctx, c.startRetryPolicy(), func() error { return inputs.Check(ctx, found.meta, howToContinue) })
@@ -84,24 +86,15 @@ func (c *checkpoints) recordInputs(ctx context.Context, s resume.Snapshot) error
 			return err
 		}
 	}
-	err := inputs.Record(ctx, s)
-	if err == nil {
-		p.latest = s.ID
-		p.claimed.Store(true)
+	if err := inputs.Record(ctx, s); err != nil {
+		return err
 	}
-	return err
-}
-
-// releaseInputs gives up the inputs that an upgrade has removed, at the first final checkpoint without them.
-func (c *checkpoints) releaseInputs(final int64) {
-	p := &c.inputPointers
-	removes := c.m.seat.Terms.Upgrade && c.m.cfg.Job.Restore.AllowNonRestored && c.folder != ""
-	if p.released || !removes || p.from == nil || final <= p.from.GetCheckpoint() {
-		return
+	p.latest = s.ID
+	p.claimed.Store(true)
+	if err := inputs.RecordRemoved(ctx, p.from, s); err != nil { // The fault may be in the input of an unrelated job.
+		c.m.log.Info("an input that the job has removed may point to an older snapshot", keyCause, err)
 	}
-	p.released = true
-	inputs, _ := c.inputs()
-	c.delete(deletion{what: "the pointers of removed inputs", do: inputs.ReleaseRemoved})
+	return nil
 }
 
 // advanceInputs moves the pointers to a final checkpoint in the background, so that its loss would be noticed.

@@ -3,7 +3,6 @@
 package service
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -91,14 +90,17 @@ func TestRemovedInputDoesNotLeadBackToAnOldCheckpoint(t *testing.T) {
 	s.awaitViews("seen")
 }
 
-func TestInputThatGetsItsOldNameBackTellsWhatItsRemedyCosts(t *testing.T) {
-	s, _, renamed := startShop(t)
-	last := regexp.MustCompile(`run -s (\S+)`).FindStringSubmatch(s.run("cancel", "leaderboard"))[1]
-	s.run("run", "-d", "-n", "-s", last, renamed)
-	s.awaitViews("seen")
-	out, err := s.try("upgrade", "-n", "leaderboard", s.example)
-	wantText(t, err, "exit status")
-	wantText(t, out, "That gives up whatever only ")
-	wantError(t, os.RemoveAll(s.dir+"/checkpoints/_input-orders"), nil)
-	s.run("upgrade", "-n", "leaderboard", s.example)
+func TestInputIsRenamedThereAndBackByNewJobs(t *testing.T) {
+	s, client, renamed := startShop(t)
+	cancel := func() string {
+		return regexp.MustCompile(`run -s (\S+)`).FindStringSubmatch(s.run("cancel", "leaderboard"))[1]
+	}
+	s.run("run", "-d", "-n", "-s", cancel(), renamed)
+	must(must(service.OpenInput[string](t.Context(), client, "names")).Send(t.Context(), "ann"))
+	last := cancel()
+	out, _ := s.try("run", "-d", s.example)
+	wantText(t, out, "Continue with: flink-go run -s "+last+" ")
+	s.run("run", "-d", "-n", "-s", last, s.example)
+	orders, spent := openShop(t, client)
+	wantSpent(t, spent, "bob", 2, must(orders.Send(t.Context(), order{"2", "bob", 2})))
 }

@@ -1,6 +1,7 @@
 package resume
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,7 +23,8 @@ const (
 	pointerFormat     = 1
 )
 
-// pointer names the job that has served an input last. It is a stored format.
+// pointer names the job that has served an input last, or that has continued from there without the input. Its state
+// still has the results of the input's records. It is a stored format.
 type pointer struct {
 	Format  int        `json:"format"`
 	Job     core.JobID `json:"job"`
@@ -30,10 +32,15 @@ type pointer struct {
 	// The job has got at least as far as this snapshot. Any later one is in the job's folder.
 	Checkpoint int64  `json:"checkpoint"`
 	URL        string `json:"url"`
+	Removed    bool   `json:"removed,omitempty"` // the job no longer has the input
+	// Served is the last snapshot of the job that had the input, if that is another one. It has all records too, so
+	// the user may go back to it.
+	Served *pointer `json:"served,omitempty"`
 }
 
 func (p *pointer) isReachedBy(from *checkpoint.Metadata) bool {
-	return from != nil && slices.Equal(from.GetJobId(), p.Job.Bytes()) && from.GetCheckpoint() >= p.Checkpoint
+	return p != nil && from != nil && slices.Equal(from.GetJobId(), p.Job.Bytes()) &&
+		from.GetCheckpoint() >= p.Checkpoint
 }
 
 // InputsOf returns the names of the pushed inputs of a job.
@@ -58,21 +65,50 @@ type Inputs struct {
 // Record points to a complete snapshot, before that acknowledges anything. It must be called for the first one of a
 // job, and for each one outside the job's folder. Calls must not overlap.
 func (in Inputs) Record(ctx context.Context, s Snapshot) error {
-	content, err := json.Marshal(pointer{pointerFormat, in.Job.ID, in.Job.Name, s.ID, s.URL})
+	for _, name := range InputsOf(in.Job) {
+		if err := in.write(ctx, name, in.pointerTo(s)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RecordRemoved is Record for the inputs that the job no longer has: those that an upgrade has removed, and those of
+// the snapshot that it has started from, which may be nil. Otherwise a later job with such an input would be sent back
+// to an old snapshot. An error leaves pointers that refuse too much, and none that refuse too little.
+func (in Inputs) RecordRemoved(ctx context.Context, from *checkpoint.Metadata, s Snapshot) error {
+	return in.forOthers(ctx, func(name string, last *pointer, _ string) error {
+		next := in.pointerTo(s)
+		next.Removed, next.Served = true, last.Served
+		switch {
+		case last.Job == in.Job.ID:
+		case !last.isReachedBy(from):
+			return nil
+		case !last.Removed:
+			next.Served = last
+		}
+		return in.write(ctx, name, next)
+	})
+}
+
+func (in Inputs) pointerTo(s Snapshot) pointer {
+	return pointer{Format: pointerFormat, Job: in.Job.ID, JobName: in.Job.Name, Checkpoint: s.ID, URL: s.URL}
+}
+
+func (in Inputs) write(ctx context.Context, name string, p pointer) error {
+	content, err := json.Marshal(p)
 	if err != nil {
 		return err
 	}
-	for _, name := range InputsOf(in.Job) {
-		folder, numbers, err := in.open(ctx, name)
-		if err == nil {
-			err = folder.Put(ctx, strconv.Itoa(slices.Max(append(numbers, 0))+1), content)
-		}
-		if err != nil {
-			return fmt.Errorf("record the snapshot of input %q: %w", name, err)
-		}
-		for _, n := range numbers {
-			_ = folder.Delete(ctx, strconv.Itoa(n)) // An outdated file does no harm.
-		}
+	folder, numbers, err := in.open(ctx, name)
+	if err == nil {
+		err = folder.Put(ctx, strconv.Itoa(slices.Max(append(numbers, 0))+1), content)
+	}
+	if err != nil {
+		return fmt.Errorf("record the snapshot of input %q: %w", name, err)
+	}
+	for _, n := range numbers {
+		_ = folder.Delete(ctx, strconv.Itoa(n)) // An outdated file does no harm.
 	}
 	return nil
 }
@@ -110,14 +146,14 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 			return fmt.Errorf("find the last snapshot of input %q: %w", name, err)
 		case last == nil, last.Job == exempt:
 			continue
-		case last.isReachedBy(from):
+		case last.isReachedBy(from), last.Served.isReachedBy(from):
 			continue
 		}
 		start, advice := "without state", in.advise(ctx, last, remedy)
 		if from != nil {
 			start = "from " + from.URL
 		}
-		if from != nil && from.GetCheckpoint() > last.Checkpoint { // The input may have had another name since.
+		if from != nil && from.GetCheckpoint() > last.Checkpoint { // A job without inputs may have continued it.
 			advice += ". That gives up whatever only " + from.URL + " has, such as the records of other inputs"
 		}
 		return core.E("", core.Invalid, "", fmt.Errorf("a start %s would lose what input %q has acknowledged in "+
@@ -131,29 +167,12 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 // The job would delete it.
 func (in Inputs) CheckClaim(ctx context.Context, from *checkpoint.Metadata) error {
 	return in.forOthers(ctx, func(name string, last *pointer, folder string) error {
-		if !last.isReachedBy(from) {
+		if last.Removed || !last.isReachedBy(from) {
 			return nil
 		}
 		return core.E("", core.Invalid, "", fmt.Errorf("the job would delete %s, which has the only copy of what "+
 			"input %q has acknowledged, and it has no such input. Give the input that name again, or start without "+
 			"claiming. To give up the records, delete the folder %s", from.URL, name, folder))
-	})
-}
-
-// ReleaseRemoved deletes the pointers of the inputs that an upgrade has taken from the job. The job's later snapshots
-// have nothing of these inputs, so a start that followed such a pointer would only go back in time.
-func (in Inputs) ReleaseRemoved(ctx context.Context) error {
-	return in.forOthers(ctx, func(name string, last *pointer, _ string) error {
-		if last.Job != in.Job.ID {
-			return nil
-		}
-		folder, numbers, err := in.open(ctx, name)
-		for _, n := range slices.Sorted(slices.Values(numbers)) { // An older one must not come into force.
-			if err == nil {
-				err = folder.Delete(ctx, strconv.Itoa(n))
-			}
-		}
-		return err
 	})
 }
 
@@ -166,7 +185,8 @@ func (in Inputs) Unclaimed(ctx context.Context) (inputs []string, _ error) {
 	return inputs, err
 }
 
-// forOthers visits the inputs in the directory that the job does not have, with the results of last.
+// forOthers visits the inputs in the directory that the job does not have, with the results of last. It goes on
+// after an error, and returns the first.
 func (in Inputs) forOthers(ctx context.Context, visit func(name string, last *pointer, folder string) error) error {
 	root, err := in.Storage.Open(ctx, in.Root)
 	if err != nil {
@@ -176,6 +196,7 @@ func (in Inputs) forOthers(ctx context.Context, visit func(name string, last *po
 	if err != nil && core.KindOf(err) != core.NotFound {
 		return err
 	}
+	var first error
 	for _, e := range entries {
 		name, isInput := strings.CutPrefix(e.Name, inputFolderPrefix)
 		if !isInput || slices.Contains(InputsOf(in.Job), name) {
@@ -183,15 +204,13 @@ func (in Inputs) forOthers(ctx context.Context, visit func(name string, last *po
 		}
 		last, folder, err := in.last(ctx, name)
 		if err != nil {
-			return fmt.Errorf("input %q: %w", name, err)
-		} else if last == nil {
-			continue
+			err = fmt.Errorf("input %q: %w", name, err)
+		} else if last != nil {
+			err = visit(name, last, folder)
 		}
-		if err := visit(name, last, folder); err != nil {
-			return err
-		}
+		first = cmp.Or(first, err)
 	}
-	return nil
+	return first
 }
 
 func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) string {
@@ -205,7 +224,7 @@ func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) strin
 	}
 	dir, advice := checkpoint.Below(in.Root, last.Job.String()), remedy(last.JobName, last.URL)
 	if !has(last.URL, checkpoint.MetadataName) {
-		advice = fmt.Sprintf("Neither %s nor a later checkpoint is there with its %s, so bring the last one back",
+		advice = fmt.Sprintf("Neither %s nor a later checkpoint is there with its %s, so copy the last one back",
 			last.URL, checkpoint.MetadataName)
 	}
 	if last.Job != in.Job.ID && has(dir, ownerName) {
