@@ -3,6 +3,7 @@
 package service
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -56,6 +57,11 @@ func TestLastCheckpointOfAnInputIsNotClaimedWithoutIt(t *testing.T) {
 	wantText(t, out, `the only copy of what input "orders" has acknowledged`)
 
 	s.run("run", "-d", "-n", "-s", last, renamed)
+	must(must(service.OpenInput[string](t.Context(), client, "names")).Send(t.Context(), "ann"))
+	s.run("cancel", "leaderboard")
+	out, _ = s.try("run", "-d", "-s", last, s.example)
+	wantText(t, out, `which has renamed or removed the input "orders"`)
+	wantError(t, os.RemoveAll(s.dir+"/checkpoints/_input-orders"), nil)
 	s.run("run", "-d", "-n", "--claimMode", "claim", "-s", last, s.example)
 	orders, spent := openShop(t, client)
 	wantSpent(t, spent, "ann", 2, must(orders.Send(t.Context(), order{"2", "ann", 1})))
@@ -95,7 +101,7 @@ func TestInputIsRenamedThereAndBackByNewJobs(t *testing.T) {
 	cancel := func() string {
 		return regexp.MustCompile(`run -s (\S+)`).FindStringSubmatch(s.run("cancel", "leaderboard"))[1]
 	}
-	s.run("run", "-d", "-n", "-s", cancel(), renamed)
+	wantText(t, s.run("run", "-d", "-n", "-s", cancel(), renamed), "a record that is sent again counts twice")
 	must(must(service.OpenInput[string](t.Context(), client, "names")).Send(t.Context(), "ann"))
 	last := cancel()
 	out, _ := s.try("run", "-d", s.example)

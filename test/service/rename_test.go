@@ -1,6 +1,8 @@
 package service
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -46,4 +48,28 @@ func TestHandlerOfAnOutdatedClientAsksForNoRetry(t *testing.T) {
 	answer := request(outdated, "POST", "/", body)
 	wantText(t, answer, "500 ")
 	wantText(t, answer, "the types do not match")
+}
+
+func TestEmbeddedJobRenamesItsInputAfterACrash(t *testing.T) {
+	dir := t.TempDir()
+	g := start(t, dir, func(env *stream.Env) {
+		sumUp(stream.TryMap(ordersOf(env), func(o order) (order, error) {
+			if o.Price == 0 {
+				return o, errors.New("injected failure")
+			}
+			return o, nil
+		}))
+	})
+	orders, _ := openShop(t, g.Client())
+	must(orders.Send(t.Context(), order{"1", "ann", 7}))
+	brief, cancel := context.WithCancel(t.Context()) // The call would wait for the job to return.
+	go func() { _ = g.wait(); cancel() }()
+	if errorOf(orders.Send(brief, order{"2", "ann", 0})) == nil {
+		t.Fatal("the record that fails the job was acknowledged")
+	}
+	wantText(t, g.wait(), "injected failure")
+
+	t.Setenv("FLINKGO_EXECUTION_STATE_RECOVERY_IGNORE_UNCLAIMED_STATE", "true")
+	g = start(t, dir, func(env *stream.Env) { sumUp(input.From[order](env, "sales")) })
+	wantSpent(t, must(service.OpenView[string, int](t.Context(), g.Client(), "spent")), "ann", 7)
 }

@@ -37,8 +37,8 @@ const (
 var (
 	errEnded       = servicewire.Unavailable.Because("its task has ended")
 	errUnconfirmed = servicewire.Unavailable.Because("its task cannot reach the JobManager, and may have been replaced")
-	errTicket      = servicewire.Unavailable.Because("its task has been replaced, or the clock of the TaskManager is " +
-		"minutes ahead of the JobManager's")
+	errTicket      = servicewire.Unavailable.Because("a restart or an upgrade has replaced or removed its task, or " +
+		"the clock of the TaskManager is minutes ahead of the JobManager's")
 )
 
 // endpoint is how clients reach one attempt of a subtask.

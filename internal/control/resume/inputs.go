@@ -12,6 +12,7 @@ import (
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
+	"github.com/flink-go/flink-go/internal/transport/servicewire"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
@@ -33,14 +34,10 @@ type pointer struct {
 	Checkpoint int64  `json:"checkpoint"`
 	URL        string `json:"url"`
 	Removed    bool   `json:"removed,omitempty"` // the job no longer has the input
-	// Served is the last snapshot of the job that had the input, if that is another one. It has all records too, so
-	// the user may go back to it.
-	Served *pointer `json:"served,omitempty"`
 }
 
 func (p *pointer) isReachedBy(from *checkpoint.Metadata) bool {
-	return p != nil && from != nil && slices.Equal(from.GetJobId(), p.Job.Bytes()) &&
-		from.GetCheckpoint() >= p.Checkpoint
+	return from != nil && slices.Equal(from.GetJobId(), p.Job.Bytes()) && from.GetCheckpoint() >= p.Checkpoint
 }
 
 // InputsOf returns the names of the pushed inputs of a job.
@@ -49,6 +46,22 @@ func InputsOf(job *graph.JobGraph) (names []string) {
 		for _, op := range job.Vertices[i].Operators {
 			if op.Input != "" {
 				names = append(names, op.Input)
+			}
+		}
+	}
+	return names
+}
+
+// inputsIn returns the names of the pushed inputs of a snapshot, which may be nil.
+func inputsIn(from *checkpoint.Metadata) (names []string) {
+	if from == nil {
+		return nil
+	}
+	for _, v := range from.GetVertices() {
+		for _, op := range v.GetOperators() {
+			name, isInput := strings.CutPrefix(op.GetUid(), "input:")
+			if isInput && (servicewire.Name{Text: name}).Check() == nil {
+				names = append(names, name)
 			}
 		}
 	}
@@ -78,15 +91,11 @@ func (in Inputs) Record(ctx context.Context, s Snapshot) error {
 // to an old snapshot. An error leaves pointers that refuse too much, and none that refuse too little.
 func (in Inputs) RecordRemoved(ctx context.Context, from *checkpoint.Metadata, s Snapshot) error {
 	return in.forOthers(ctx, func(name string, last *pointer, _ string) error {
-		next := in.pointerTo(s)
-		next.Removed, next.Served = true, last.Served
-		switch {
-		case last.Job == in.Job.ID:
-		case !last.isReachedBy(from):
+		if last.Job != in.Job.ID && !last.isReachedBy(from) {
 			return nil
-		case !last.Removed:
-			next.Served = last
 		}
+		next := in.pointerTo(s)
+		next.Removed = true
 		return in.write(ctx, name, next)
 	})
 }
@@ -127,8 +136,8 @@ func (in Inputs) Advance(ctx context.Context, s Snapshot) error {
 // Remedy says how to continue from a snapshot of the named job.
 type Remedy func(jobName, url string) string
 
-// Check refuses, with an error of kind Invalid, a start from anything but the last snapshot of each input. from is nil
-// for a start without state.
+// Check refuses, with an error of kind Invalid, a start from anything but the last snapshot of each input that the job
+// or from has. from is nil for a start without state.
 func (in Inputs) Check(ctx context.Context, from *checkpoint.Metadata, remedy Remedy) error {
 	return in.check(ctx, from, core.JobID{}, remedy)
 }
@@ -139,14 +148,14 @@ func (in Inputs) CheckOthers(ctx context.Context, from *checkpoint.Metadata, rem
 }
 
 func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt core.JobID, remedy Remedy) error {
-	for _, name := range InputsOf(in.Job) {
+	for _, name := range slices.Concat(InputsOf(in.Job), inputsIn(from)) {
 		last, folder, err := in.last(ctx, name)
 		switch {
 		case err != nil:
 			return fmt.Errorf("find the last snapshot of input %q: %w", name, err)
 		case last == nil, last.Job == exempt:
 			continue
-		case last.isReachedBy(from), last.Served.isReachedBy(from):
+		case last.isReachedBy(from):
 			continue
 		}
 		start, advice := "without state", in.advise(ctx, last, remedy)
@@ -156,9 +165,16 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 		if from != nil && from.GetCheckpoint() > last.Checkpoint { // A job without inputs may have continued it.
 			advice += ". That gives up whatever only " + from.URL + " has, such as the records of other inputs"
 		}
-		return core.E("", core.Invalid, "", fmt.Errorf("a start %s would lose what input %q has acknowledged in "+
-			"job %q (%s). %s. If the input has no such records, or to give them up, delete the folder %s",
-			start, name, last.JobName, last.Job, advice, folder))
+		if !slices.Contains(InputsOf(in.Job), name) {
+			advice += ". A copy of that job needs another checkpoint directory"
+		}
+		lost := fmt.Sprintf("what input %q has acknowledged in job %q (%s)", name, last.JobName, last.Job)
+		if last.Removed {
+			lost = fmt.Sprintf("what job %q (%s) has acknowledged, which has renamed or removed the input %q",
+				last.JobName, last.Job, name)
+		}
+		return core.E("", core.Invalid, "", fmt.Errorf("a start %s would lose %s. %s. If there are no such records, "+
+			"or to give them up, delete the folder %s", start, lost, advice, folder))
 	}
 	return nil
 }
@@ -167,7 +183,8 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 // The job would delete it.
 func (in Inputs) CheckClaim(ctx context.Context, from *checkpoint.Metadata) error {
 	return in.forOthers(ctx, func(name string, last *pointer, folder string) error {
-		if last.Removed || !last.isReachedBy(from) {
+		// An embedded job claims its own checkpoints, so for it this is an upgrade.
+		if last.Removed || last.Job == in.Job.ID || !last.isReachedBy(from) {
 			return nil
 		}
 		return core.E("", core.Invalid, "", fmt.Errorf("the job would delete %s, which has the only copy of what "+
@@ -223,13 +240,16 @@ func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) strin
 		return found
 	}
 	dir, advice := checkpoint.Below(in.Root, last.Job.String()), remedy(last.JobName, last.URL)
+	if last.Removed {
+		advice += ", and allow state that is not restored if the inputs differ"
+	}
 	if !has(last.URL, checkpoint.MetadataName) {
 		advice = fmt.Sprintf("Neither %s nor a later checkpoint is there with its %s, so copy the last one back",
 			last.URL, checkpoint.MetadataName)
 	}
 	if last.Job != in.Job.ID && has(dir, ownerName) {
-		advice = "If that job still runs and has that name for an input, upgrade it, or give this program's input " +
-			"another name. If it has ended: " + advice
+		advice = "If that job still runs, upgrade or stop it; an unrelated program needs another input name. " +
+			"If it has ended: " + advice
 	}
 	return advice
 }

@@ -3,7 +3,6 @@ package resume
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 
@@ -18,7 +17,7 @@ import (
 type lineage struct {
 	Inputs
 	snapshots []*checkpoint.Metadata
-	served    map[string]int // by input, the index of the last snapshot of a job that had it
+	used      []string // the names of all inputs so far
 }
 
 func (l *lineage) with(job core.JobID, names ...string) Inputs {
@@ -45,10 +44,12 @@ func (l *lineage) stop(t *testing.T, in Inputs) {
 	if err := in.RecordRemoved(t.Context(), l.latest(), s); err != nil {
 		t.Fatal(err)
 	}
+	vertex := new(pb.VertexSnapshot)
 	for _, name := range InputsOf(in.Job) {
-		l.served[name] = len(l.snapshots)
+		l.used = append(l.used, name)
+		vertex.Operators = append(vertex.Operators, &pb.OperatorRef{Uid: "input:" + name})
 	}
-	meta := &pb.CheckpointMetadata{JobId: in.Job.ID.Bytes(), Checkpoint: s.ID}
+	meta := &pb.CheckpointMetadata{JobId: in.Job.ID.Bytes(), Checkpoint: s.ID, Vertices: []*pb.VertexSnapshot{vertex}}
 	l.snapshots = append(l.snapshots, &checkpoint.Metadata{CheckpointMetadata: meta, URL: s.URL})
 }
 
@@ -56,7 +57,7 @@ func TestOnlyStartsThatLoseRecordsAreRefusedWhateverInputsComeAndGo(t *testing.T
 	remedy := func(_, url string) string { return url }
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		l := &lineage{served: map[string]int{}}
+		l := new(lineage)
 		l.Storage, l.Root = storage.RegistryOf(t.Context()), "file://"+t.TempDir()
 		job := core.NewJobID()
 		for range 6 {
@@ -70,32 +71,26 @@ func TestOnlyStartsThatLoseRecordsAreRefusedWhateverInputsComeAndGo(t *testing.T
 				t.Fatalf("seed %d: the latest snapshot is refused: %v", seed, err)
 			}
 			l.stop(t, next)
-			for name, served := range l.served {
-				for _, from := range slices.Concat([]*checkpoint.Metadata{nil}, l.snapshots[:served]) {
-					err := l.with(core.NewJobID(), name).Check(t.Context(), from, remedy)
-					if core.KindOf(err) != core.Invalid || !strings.Contains(err.Error(), l.latest().URL) {
-						t.Fatalf("seed %d: a start without records of %q is not sent to the latest: %v", seed, name, err)
-					}
+			wantRefusal := func(from *checkpoint.Metadata, name string) {
+				err := l.with(core.NewJobID(), name).Check(t.Context(), from, remedy)
+				if core.KindOf(err) != core.Invalid || !strings.Contains(err.Error(), l.latest().URL) {
+					t.Fatalf("seed %d: a start with the input %q is not sent to the latest: %v", seed, name, err)
+				}
+			}
+			for _, name := range l.used {
+				wantRefusal(nil, name)
+			}
+			for _, older := range l.snapshots[:len(l.snapshots)-1] {
+				for _, name := range append(names, "new") {
+					wantRefusal(older, name)
 				}
 			}
 		}
 	}
 }
 
-func TestStartMayGoBackToWhereItsInputWasRemoved(t *testing.T) {
-	l := &lineage{served: map[string]int{}}
-	l.Storage, l.Root = storage.RegistryOf(t.Context()), "file://"+t.TempDir()
-	for _, name := range []string{"orders", "typo", "typo"} {
-		l.stop(t, l.with(core.NewJobID(), name))
-	}
-	remedy := func(_, url string) string { return url }
-	if err := l.with(core.NewJobID(), "orders").Check(t.Context(), l.snapshots[0], remedy); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestRemedyThatGoesBackSaysWhatItGivesUp(t *testing.T) {
-	l := &lineage{served: map[string]int{}}
+	l := new(lineage)
 	l.Storage, l.Root = storage.RegistryOf(t.Context()), "file://"+t.TempDir()
 	l.stop(t, l.with(core.NewJobID(), "orders"))
 	meta := &pb.CheckpointMetadata{JobId: core.NewJobID().Bytes(), Checkpoint: 9}
