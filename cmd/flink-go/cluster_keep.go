@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"os"
 	"slices"
 	"strings"
 
@@ -64,14 +65,19 @@ func (a *app) hasOtherTaskManagers(ctx context.Context, c *conf.Config, l *clust
 	return err != nil || len(all) > l.Running()
 }
 
-// continuedCluster returns the cluster that was stopped with --keep or of which a process still runs, or nil.
+// continuedCluster returns the cluster that runs, has crashed, or was stopped with --keep. It is nil if there is none.
 func (a *app) continuedCluster() *cluster.Local {
-	if c, err := a.config(); err == nil { // The caller meets an error again.
-		if l, err := cluster.FindLocal(c); err == nil || l != nil && l.Halted {
-			return l
+	c, err := a.config()
+	if err != nil { // The caller meets the error again.
+		return nil
+	}
+	l, err := cluster.FindLocal(c)
+	if l != nil && err != nil && !l.Halted && l.WorkDir != "" {
+		if _, err := os.Stat(l.WorkDir); err != nil { // Without its files, a new cluster takes its place.
+			return nil
 		}
 	}
-	return nil
+	return l
 }
 
 // latestDefines keeps the last setting of each key.

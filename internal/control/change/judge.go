@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/compat"
@@ -42,11 +41,6 @@ func Judge(meta *pb.CheckpointMetadata, next *graph.JobGraph, t Terms) (v Verdic
 	}
 	v.UsesConsent = v.Refusal == nil && t.Consent && checkpoint.Match(meta, next, false) != nil
 	v.Warnings = v.DroppedFields()
-	for _, s := range v.States {
-		if s.Outcome == compat.Dropped && strings.HasPrefix(s.Operator, "input:") && len(s.Details) > 0 && !t.Halts {
-			v.Warnings = append(v.Warnings, s.String()) // A move lists all states that it drops.
-		}
-	}
 	for _, c := range lineage.KeyChanges(checkpoint.Operators(meta, next), next) {
 		if c.Edited { // Most restores are of an unchanged program.
 			v.Warnings = append(v.Warnings, keyWarning(c))
