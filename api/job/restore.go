@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
@@ -74,7 +75,8 @@ func (r *role) restored(
 	}
 	c.Job.Warnings = append(c.Job.Warnings, v.Warnings...)
 	for _, s := range v.States { // Unlike a flag, a setting stays in effect when its reason is long forgotten.
-		if r.name == "" && v.UsesConsent && s.Outcome == compat.Dropped {
+		isOfInput := strings.HasPrefix(s.Operator, "input:") // The flag's name does not tell what that costs.
+		if (r.name == "" || isOfInput) && v.UsesConsent && s.Outcome == compat.Dropped {
 			c.Job.Warnings = append(c.Job.Warnings, s.String())
 		}
 	}

@@ -207,5 +207,18 @@ func TestServiceTellsThatItsFolderIsGone(t *testing.T) {
 	wantError(t, os.Rename(dir, dir+".away"), nil)
 	eventually(t, "a warning", func() bool { return strings.Contains(log.String(), "folder of checkpoints is gone") })
 	stop()
-	<-ended
+	wantText(t, <-ended, "its state was not saved")
+}
+
+func TestSavepointOfACopyIsNotTakenForTheLastOne(t *testing.T) {
+	dir, copied := t.TempDir(), t.TempDir()
+	own := sell(t, dir, 1)
+	t.Setenv("FLINKGO_EXECUTION_STATE_RECOVERY_PATH", own)
+	t.Setenv("FLINKGO_EXECUTION_STATE_RECOVERY_PATH", sell(t, copied, 2))
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	_, err := job.Execute(ctx, "other", func(env *stream.Env) {
+		shop(env.Parallelism(2).Checkpointing(stream.Every(time.Hour)))
+	}, job.Guest(), job.Resume(dir), job.OnReady(func(*job.Running) { stop() }))
+	wantText(t, err, `would lose what input "orders" has acknowledged`)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -155,28 +156,48 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 			return fmt.Errorf("find the last snapshot of input %q: %w", name, err)
 		case last == nil, last.Job == exempt:
 			continue
-		case last.isReachedBy(from):
+		case last.isReachedBy(from) && !in.isOfCopy(ctx, last, from):
 			continue
 		}
-		start, advice := "without state", in.advise(ctx, last, remedy)
-		if from != nil {
-			start = "from " + from.URL
-		}
-		if from != nil && from.GetCheckpoint() > last.Checkpoint { // A job without inputs may have continued it.
-			advice += ". That gives up whatever only " + from.URL + " has, such as the records of other inputs"
-		}
-		if !slices.Contains(InputsOf(in.Job), name) {
-			advice += ". A copy of that job needs another checkpoint directory"
-		}
-		lost := fmt.Sprintf("what input %q has acknowledged in job %q (%s)", name, last.JobName, last.Job)
-		if last.Removed {
-			lost = fmt.Sprintf("what job %q (%s) has acknowledged, which has renamed or removed the input %q",
-				last.JobName, last.Job, name)
-		}
-		return core.E("", core.Invalid, "", fmt.Errorf("a start %s would lose %s. %s. If there are no such records, "+
-			"or to give them up, delete the folder %s", start, lost, advice, folder))
+		return core.E("", core.Invalid, "", errors.New(in.refusal(ctx, name, folder, last, from, remedy)))
 	}
 	return nil
+}
+
+// isOfCopy reports whether from only has the job ID and a number as high as the last snapshot. An embedded job has the
+// same ID in each checkpoint directory. The last snapshot itself may have been moved or copied.
+func (in Inputs) isOfCopy(ctx context.Context, last *pointer, from *checkpoint.Metadata) bool {
+	if from.URL == last.URL {
+		return false
+	}
+	own, err := checkpoint.Read(ctx, in.Storage, last.URL, in.Root)
+	return err == nil && own.GetTimestampMillis() != from.GetTimestampMillis()
+}
+
+// refusal says why the start from a snapshot or nil is not that of the named input, whose folder has the pointer last.
+func (in Inputs) refusal(
+	ctx context.Context, name, folder string, last *pointer, from *checkpoint.Metadata, remedy Remedy,
+) string {
+	start, advice := "without state", in.advise(ctx, last, remedy)
+	if from != nil {
+		start = "from " + from.URL
+	}
+	if last.Removed {
+		advice += ". If the inputs differ from that job's, you must also allow state that is not restored"
+	}
+	if from != nil && !slices.Equal(from.GetJobId(), last.Job.Bytes()) {
+		advice += ". Any records that only " + from.URL + " has are lost then"
+	}
+	if from != nil {
+		advice += ". A copy of that job needs its own execution.checkpointing.dir, at each start"
+	}
+	lost := fmt.Sprintf("what input %q has acknowledged in job %q (%s)", name, last.JobName, last.Job)
+	if last.Removed {
+		lost = fmt.Sprintf("the records of job %q (%s), which has renamed or removed the input %q",
+			last.JobName, last.Job, name)
+	}
+	return fmt.Sprintf("a start %s would lose %s. %s. If there are no such records, or to give them up, delete the "+
+		"folder %s", start, lost, advice, folder)
 }
 
 // CheckClaim refuses, with an error of kind Invalid, to claim the last snapshot of an input that the job does not have.
@@ -240,9 +261,6 @@ func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) strin
 		return found
 	}
 	dir, advice := checkpoint.Below(in.Root, last.Job.String()), remedy(last.JobName, last.URL)
-	if last.Removed {
-		advice += ", and allow state that is not restored if the inputs differ"
-	}
 	if !has(last.URL, checkpoint.MetadataName) {
 		advice = fmt.Sprintf("Neither %s nor a later checkpoint is there with its %s, so copy the last one back",
 			last.URL, checkpoint.MetadataName)
