@@ -114,9 +114,18 @@ func TestNoRollbackUndoesARefill(t *testing.T) {
 				if got := x.c.Latest().ID; got != c.latest {
 					t.Errorf("the latest checkpoint is %d, want %d", got, c.latest)
 				}
+				if len(x.c.Fallbacks()) > 0 {
+					t.Errorf("the next job may go back by %v", x.c.Fallbacks())
+				}
 				goesBack := x.rollsBackTo(after)
-				if got := x.c.Latest().ID; got != max(after, c.earliest) || after >= c.earliest && !goesBack {
-					t.Errorf("the job is at checkpoint %d; it restarts: %v", got, goesBack)
+				if got := x.c.Latest().ID; got != max(after, c.earliest) {
+					t.Errorf("the job is at checkpoint %d", got)
+				}
+				if c.latest == 5 { // The job restarts once from a final checkpoint, and fails if the source asks again.
+					goesBack = x.rollsBackTo(after)
+				}
+				if goesBack != (after >= c.earliest) {
+					t.Error("the rollback has the wrong outcome")
 				}
 			})
 		}
