@@ -137,6 +137,7 @@ type Node struct {
 	raft        atomic.Pointer[raft.Raft]
 	notifier    *commitNotifier
 	followers   *followers
+	accepted    acceptances
 	sureAt      atomic.Pointer[time.Time] // when the latest confirmation of Sure began
 	lostLeaders chan lostLeader           // capacity 1: one lost leader is handled at a time
 	fresh       bool                      // had never been in a group when it was opened
@@ -286,12 +287,13 @@ func (n *Node) connect() {
 	}
 	n.streams = newStreams(&streams{cluster: n.cfg.Cluster, server: string(n.server), listener: n.cfg.Listener, address: n.cfg.Address, tls: n.cfg.TLS,
 		dial: n.cfg.Dial, self: n.identity, disconnected: n.peerDisconnected, log: n.cfg.Log})
-	n.transport = transport{stuck: n.store.stuck, followers: n.followers, NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		ServerAddressProvider: n, Logger: newRaftLogger(n.cfg.Log), Stream: n.streams, MaxPool: pooledConns, Timeout: callHeartbeats * n.cfg.Heartbeat,
 		// Send one request at a time to each member, with all pending entries. Raft's pipelining can hang forever when
 		// a full pipeline breaks.
 		MaxRPCsInFlight: 1,
-	})}
+	})
+	n.transport = transport{network, n.store.stuck, n.followers, &n.accepted}
 }
 
 // ServerAddr implements raft.ServerAddressProvider. The address includes the server ID, which the handshake verifies.

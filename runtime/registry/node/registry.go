@@ -257,7 +257,7 @@ func (n *Node) confirm(ctx context.Context) error {
 		return unavailable("read", errors.New("the leader session has not begun"))
 	}
 	index := r.CommitIndex()
-	if err := n.wait(ctx, func() raft.Future { return r.VerifyLeader() }); err != nil {
+	if err := n.verifyLeader(ctx, term); err != nil {
 		return unavailable("read", err)
 	}
 	for {

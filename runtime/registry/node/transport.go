@@ -30,6 +30,7 @@ type transport struct {
 	*raft.NetworkTransport
 	stuck     func() bool
 	followers *followers
+	accepted  *acceptances
 }
 
 // followers tracks the last log index that each follower has acknowledged to this leader.
@@ -88,9 +89,11 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 	if t.stuck() {
 		return errStuck
 	}
+	request := t.accepted.next()
 	err := t.NetworkTransport.AppendEntries(id, target, capCommitIndex(args), resp)
 	if err == nil && resp.Success {
 		t.followers.has(id, args)
+		t.accepted.add(id, args.Term, request)
 	}
 	return err
 }

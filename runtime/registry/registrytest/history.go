@@ -3,12 +3,14 @@
 package registrytest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -225,6 +227,7 @@ func (h *History) Check(t testing.TB) {
 	switch {
 	case result == porcupine.Illegal:
 		t.Error("the history is not linearizable")
+		t.Logf("the registers at fault:\n%s", describeIllegal(h.ops))
 	case result != porcupine.Ok:
 		t.Error("the linearizability check did not finish in time")
 	case h.known < minAnswers:
@@ -237,6 +240,23 @@ func (h *History) Check(t testing.TB) {
 			}
 		}
 	}
+}
+
+// describeIllegal lists the operations of each register whose history is not linearizable, in the order of their calls.
+func describeIllegal(ops []porcupine.Operation) string {
+	var text strings.Builder
+	model := registers()
+	for _, register := range model.Partition(ops) {
+		if porcupine.CheckOperationsTimeout(model, register, time.Second) != porcupine.Illegal {
+			continue
+		}
+		slices.SortFunc(register, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
+		for _, o := range register {
+			fmt.Fprintf(&text, "client %d, from %s to %s: %s\n", o.ClientId, time.Duration(o.Call),
+				time.Duration(o.Return), model.DescribeOperation(o.Input, o.Output))
+		}
+	}
+	return text.String()
 }
 
 // Watch watches all registers until ctx ends, and fails the test if a change is repeated or out of order. It returns
