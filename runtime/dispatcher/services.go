@@ -77,6 +77,10 @@ func awaitNames(ctx context.Context, taken []takenName) error {
 		select {
 		case <-name.ended:
 		case <-ctx.Done():
+		}
+		select { // Once the grace is over, both cases above are ready for a job that has ended.
+		case <-name.ended:
+		default:
 			refusals = append(refusals, name.refusal)
 		}
 	}
