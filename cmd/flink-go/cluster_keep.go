@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -73,7 +75,8 @@ func (a *app) continuedCluster() *cluster.Local {
 	}
 	l, err := cluster.FindLocal(c)
 	if l != nil && err != nil && !l.Halted && l.WorkDir != "" {
-		if _, err := os.Stat(l.WorkDir); err != nil { // Without its files, a new cluster takes its place.
+		_, err := os.Stat(l.WorkDir)
+		if errors.Is(err, fs.ErrNotExist) { // Without its files, a new cluster takes its place.
 			return nil
 		}
 	}

@@ -343,13 +343,13 @@ func (l *Local) number(id string, otherwise int) int {
 	return otherwise + 1
 }
 
-// canRevive reports whether the data that crashed JobManagers need for recovery still exists.
+// canRevive reports whether the data that crashed JobManagers need for recovery may still exist.
 func (l *Local) canRevive() bool {
 	if len(l.JobManagers) == 0 || l.WorkDir == "" {
 		return len(l.JobManagers) > 0
 	}
 	_, err := os.Stat(l.WorkDir)
-	return err == nil
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // revive restarts the crashed JobManagers at their old addresses, and the crashed TaskManagers. l records the
