@@ -342,7 +342,7 @@ func runsQuery(ctx context.Context, client *rest.Client, id core.JobID) bool {
 // howToResume returns the command that continues an ended job from a checkpoint or savepoint.
 func howToResume(ctx context.Context, client *rest.Client, id core.JobID, path string) string {
 	if !runsScript(ctx, client, id) {
-		return resumeCommand(path, false)
+		return resumeCommand(path, false) + "\nAlso repeat the -D settings with which the job was started."
 	}
 	if stored, err := sqlcluster.Catalog(ctx, client); err == nil && stored != nil {
 		for _, t := range stored.Tables {
