@@ -23,7 +23,7 @@ import (
 // time 0. It calls the timestamp function for that, concurrently.
 //
 // A name has letters, digits, underscores, dots and dashes, and belongs to one job of a cluster. The source's UID is
-// "input:" and the name.
+// "input:" and the name, and cannot be changed.
 func From[T any](env *stream.Env, name string) *stream.Stream[T] {
 	return add(env, &service.Input[T]{Name: name})
 }

@@ -89,11 +89,14 @@ func (c *checkpoints) recordInputs(ctx context.Context, s resume.Snapshot) error
 	if err := inputs.Record(ctx, s); err != nil {
 		return err
 	}
+	unreadable := func(err error) {
+		c.m.log.Info("cannot tell whether another input in the checkpoint directory was this job's", keyCause, err)
+	}
+	if err := inputs.RecordRemoved(ctx, p.from, s, unreadable); err != nil {
+		return err
+	}
 	p.latest = s.ID
 	p.claimed.Store(true)
-	if err := inputs.RecordRemoved(ctx, p.from, s); err != nil { // The fault may be in the input of an unrelated job.
-		c.m.log.Info("an input that the job has removed may point to an older snapshot", keyCause, err)
-	}
 	return nil
 }
 

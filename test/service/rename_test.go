@@ -29,6 +29,13 @@ func TestRenamedInputIsTheCauseOfTheLostOperatorsBehindIt(t *testing.T) {
 	wantError(t, start(t, dir, reading("orders")).stop(), job.ErrStopped)
 }
 
+func TestInputKeepsTheUIDByWhichCheckpointsKnowIt(t *testing.T) {
+	g := launch(t, t.TempDir(), func(env *stream.Env) {
+		stream.ForEach(input.From[order](env, "orders").UID("mine"), func(order) error { return nil })
+	})
+	wantText(t, g.wait(), `input "orders" already has the UID "input:orders"`)
+}
+
 func TestHandlerOfAnOutdatedClientAsksForNoRetry(t *testing.T) {
 	type renamed struct {
 		ID     string `json:"id"`

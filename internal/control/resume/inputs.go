@@ -89,16 +89,35 @@ func (in Inputs) Record(ctx context.Context, s Snapshot) error {
 
 // RecordRemoved is Record for the inputs that the job no longer has: those that an upgrade has removed, and those of
 // the snapshot that it has started from, which may be nil. Otherwise a later job with such an input would be sent back
-// to an old snapshot. An error leaves pointers that refuse too much, and none that refuse too little.
-func (in Inputs) RecordRemoved(ctx context.Context, from *checkpoint.Metadata, s Snapshot) error {
-	return in.forOthers(ctx, func(name string, last *pointer, _ string) error {
-		if last.Job != in.Job.ID && !last.isReachedBy(from) {
-			return nil
+// to an old snapshot. After an error, s must not acknowledge anything. An input that cannot be read, and that from does
+// not have, may be of an unrelated job, so its error only goes to unreadable.
+func (in Inputs) RecordRemoved(
+	ctx context.Context, from *checkpoint.Metadata, s Snapshot, unreadable func(error),
+) error {
+	next := in.pointerTo(s)
+	next.Removed = true
+	others, err := in.others(ctx)
+	if err != nil {
+		unreadable(err)
+	}
+	restored := inputsIn(from)
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(others, restored...)))) {
+		if slices.Contains(InputsOf(in.Job), name) {
+			continue
 		}
-		next := in.pointerTo(s)
-		next.Removed = true
-		return in.write(ctx, name, next)
-	})
+		last, _, err := in.last(ctx, name)
+		switch {
+		case err != nil && slices.Contains(restored, name):
+			return err
+		case err != nil:
+			unreadable(err)
+		case last != nil && (last.Job == in.Job.ID || last.isReachedBy(from)):
+			if err := in.write(ctx, name, next); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (in Inputs) pointerTo(s Snapshot) pointer {
@@ -151,27 +170,37 @@ func (in Inputs) CheckOthers(ctx context.Context, from *checkpoint.Metadata, rem
 func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt core.JobID, remedy Remedy) error {
 	for _, name := range slices.Concat(InputsOf(in.Job), inputsIn(from)) {
 		last, folder, err := in.last(ctx, name)
-		switch {
-		case err != nil:
-			return fmt.Errorf("find the last snapshot of input %q: %w", name, err)
-		case last == nil, last.Job == exempt:
-			continue
-		case last.isReachedBy(from) && !in.isOfCopy(ctx, last, from):
+		if err != nil {
+			return err
+		}
+		if last == nil || last.Job == exempt {
 			continue
 		}
-		return core.E("", core.Invalid, "", errors.New(in.refusal(ctx, name, folder, last, from, remedy)))
+		isLast, err := in.isLast(ctx, last, from)
+		if err != nil {
+			return fmt.Errorf("compare %s with the last snapshot of input %q: %w", from.URL, name, err)
+		}
+		if !isLast {
+			return core.E("", core.Invalid, "", errors.New(in.refusal(ctx, name, folder, last, from, remedy)))
+		}
 	}
 	return nil
 }
 
-// isOfCopy reports whether from only has the job ID and a number as high as the last snapshot. An embedded job has the
-// same ID in each checkpoint directory. The last snapshot itself may have been moved or copied.
-func (in Inputs) isOfCopy(ctx context.Context, last *pointer, from *checkpoint.Metadata) bool {
-	if from.URL == last.URL {
-		return false
+// isLast reports whether from is the last snapshot, which may have been moved or copied. The job ID and the number do
+// not tell that alone, because an embedded job has the same ID in each checkpoint directory.
+func (in Inputs) isLast(ctx context.Context, last *pointer, from *checkpoint.Metadata) (bool, error) {
+	if !last.isReachedBy(from) || from.URL == last.URL {
+		return last.isReachedBy(from), nil
 	}
 	own, err := checkpoint.Read(ctx, in.Storage, last.URL, in.Root)
-	return err == nil && own.GetTimestampMillis() != from.GetTimestampMillis()
+	switch {
+	case err == nil:
+		return own.GetTimestampMillis() == from.GetTimestampMillis(), nil
+	case core.KindOf(err) == core.NotFound, core.KindOf(err) == core.Invalid: // It was moved, or is damaged.
+		return true, nil
+	}
+	return false, err
 }
 
 // refusal says why the start from a snapshot or nil is not that of the named input, whose folder has the pointer last.
@@ -226,29 +255,34 @@ func (in Inputs) Unclaimed(ctx context.Context) (inputs []string, _ error) {
 // forOthers visits the inputs in the directory that the job does not have, with the results of last. It goes on
 // after an error, and returns the first.
 func (in Inputs) forOthers(ctx context.Context, visit func(name string, last *pointer, folder string) error) error {
-	root, err := in.Storage.Open(ctx, in.Root)
-	if err != nil {
-		return err
-	}
-	entries, err := root.List(ctx)
-	if err != nil && core.KindOf(err) != core.NotFound {
-		return err
-	}
-	var first error
-	for _, e := range entries {
-		name, isInput := strings.CutPrefix(e.Name, inputFolderPrefix)
-		if !isInput || slices.Contains(InputsOf(in.Job), name) {
-			continue
-		}
+	names, first := in.others(ctx)
+	for _, name := range names {
 		last, folder, err := in.last(ctx, name)
-		if err != nil {
-			err = fmt.Errorf("input %q: %w", name, err)
-		} else if last != nil {
+		if last != nil {
 			err = visit(name, last, folder)
 		}
 		first = cmp.Or(first, err)
 	}
 	return first
+}
+
+// others returns the names of the inputs in the directory that the job does not have.
+func (in Inputs) others(ctx context.Context) (names []string, _ error) {
+	root, err := in.Storage.Open(ctx, in.Root)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := root.List(ctx)
+	if err != nil && core.KindOf(err) != core.NotFound {
+		return nil, err
+	}
+	for _, e := range entries {
+		name, isInput := strings.CutPrefix(e.Name, inputFolderPrefix)
+		if isInput && !slices.Contains(InputsOf(in.Job), name) {
+			names = append(names, name)
+		}
+	}
+	return names, nil
 }
 
 func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) string {
@@ -275,14 +309,17 @@ func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) strin
 // last returns the last snapshot of an input or nil, and the URL of the input's folder.
 func (in Inputs) last(ctx context.Context, name string) (*pointer, string, error) {
 	p, folder, err := in.read(ctx, name)
-	if p == nil {
-		return nil, "", err
+	var latest Snapshot
+	if p != nil {
+		latest, err = Latest(ctx, in.Storage, checkpoint.Below(in.Root, p.Job.String()))
 	}
-	latest, err := Latest(ctx, in.Storage, checkpoint.Below(in.Root, p.Job.String()))
-	if latest.ID >= p.Checkpoint {
+	if err != nil {
+		return nil, "", fmt.Errorf("find the last snapshot of input %q: %w", name, err)
+	}
+	if p != nil && latest.ID >= p.Checkpoint {
 		p.Checkpoint, p.URL = latest.ID, latest.URL
 	}
-	return p, folder, err
+	return p, folder, nil
 }
 
 // read returns the pointer of an input or nil, and the URL of its folder.

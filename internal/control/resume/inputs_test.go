@@ -1,8 +1,11 @@
 package resume
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -41,7 +44,7 @@ func (l *lineage) stop(t *testing.T, in Inputs) {
 	if err := in.Record(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
-	if err := in.RecordRemoved(t.Context(), l.latest(), s); err != nil {
+	if err := in.RecordRemoved(t.Context(), l.latest(), s, func(err error) { t.Error(err) }); err != nil {
 		t.Fatal(err)
 	}
 	vertex := new(pb.VertexSnapshot)
@@ -98,5 +101,46 @@ func TestRemedyThatGoesBackSaysWhatItGivesUp(t *testing.T) {
 	err := l.with(core.NewJobID(), "orders").Check(t.Context(), later, func(_, url string) string { return url })
 	if err == nil || !strings.Contains(err.Error(), "only file:///later has are lost") {
 		t.Error(err)
+	}
+}
+
+// unreadable puts a link to itself at the path, which not even root can open.
+func unreadable(t *testing.T, path ...string) {
+	name := filepath.Join(path...)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.Symlink(name, name)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestOnlyAnUnreadableInputOfTheJobItselfFailsItsSnapshot(t *testing.T) {
+	for name, wantError := range map[string]bool{"old": true, "unrelated": false} {
+		l, dir := new(lineage), t.TempDir()
+		l.Storage, l.Root = storage.RegistryOf(t.Context()), "file://"+dir
+		l.stop(t, l.with(core.NewJobID(), "old"))
+		if err := os.RemoveAll(filepath.Join(dir, inputFolderPrefix+name)); err != nil {
+			t.Fatal(err)
+		}
+		unreadable(t, dir, inputFolderPrefix+name)
+		next := l.with(core.NewJobID(), "new")
+		err := next.RecordRemoved(t.Context(), l.latest(), Snapshot{ID: 2, URL: l.Root + "/next"}, func(error) {})
+		if (err != nil) != wantError {
+			t.Errorf("the input %q cannot be read: %v", name, err)
+		}
+	}
+}
+
+func TestLastSnapshotThatCannotBeReadIsNotTakenForMoved(t *testing.T) {
+	l, dir := new(lineage), t.TempDir()
+	l.Storage, l.Root = storage.RegistryOf(t.Context()), "file://"+dir
+	in := l.with(core.NewJobID(), "orders")
+	l.stop(t, in)
+	elsewhere := &checkpoint.Metadata{CheckpointMetadata: l.latest().CheckpointMetadata, URL: "file:///elsewhere"}
+	remedy := func(_, url string) string { return url }
+	if err := in.Check(t.Context(), elsewhere, remedy); err != nil {
+		t.Errorf("a moved snapshot is refused: %v", err)
+	}
+	unreadable(t, strings.TrimPrefix(l.latest().URL, "file://"), checkpoint.MetadataName)
+	if err := in.Check(t.Context(), elsewhere, remedy); err == nil {
+		t.Error("a snapshot is accepted without being compared with the last one")
 	}
 }

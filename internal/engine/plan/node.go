@@ -191,6 +191,11 @@ func (n *Node) SetUID(uid string) {
 		n.plan.Fault("UID: %v", err)
 		return
 	}
+	if n.InputName != "" && n.UID != uid {
+		n.plan.Fault("UID %q: input %q already has the UID %q, which tells that a checkpoint has its records; "+
+			"remove this call of UID", uid, n.InputName, n.UID)
+		return
+	}
 	if n.source != nil && n.source.Strategy != nil && n.UID != "" && n.UID != uid {
 		n.plan.Fault("UID %q: the source has uid %q, and EventTime directly after From is part of it", uid, n.UID)
 		return
