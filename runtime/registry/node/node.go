@@ -156,6 +156,7 @@ type Node struct {
 
 	mu          sync.Mutex
 	session     session
+	heardTerm   uint64        // the latest term of another leader's heartbeat that Raft had to handle
 	polledUntil time.Time     // see PolledFor
 	problem     string        // local reason why there is no leader
 	failure     error         // why the member stopped itself
@@ -293,7 +294,10 @@ func (n *Node) connect() {
 		// a full pipeline breaks.
 		MaxRPCsInFlight: 1,
 	})
-	n.transport = transport{network, n.store.stuck, n.followers, &n.accepted}
+	inbox := make(chan raft.RPC, 1)
+	network.SetHeartbeatHandler(func(heartbeat raft.RPC) { n.onHeartbeat(inbox, heartbeat) })
+	n.wg.Go(func() { n.fillInbox(inbox, network.Consumer()) })
+	n.transport = transport{network, inbox, n.store.stuck, n.followers, &n.accepted}
 }
 
 // ServerAddr implements raft.ServerAddressProvider. The address includes the server ID, which the handshake verifies.

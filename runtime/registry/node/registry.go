@@ -311,7 +311,7 @@ func (n *Node) Leader(ctx context.Context, known int64) (*pb.RegistryLeader, err
 // leaderNow returns the Raft leader known to this member, or epoch 0 unless that leader has begun its session.
 func (n *Node) leaderNow() (*pb.RegistryLeader, <-chan struct{}) {
 	n.mu.Lock()
-	mine, changed := n.session, n.changed
+	mine, heardTerm, changed := n.session, n.heardTerm, n.changed
 	n.mu.Unlock()
 	nobody := &pb.RegistryLeader{}
 	r := n.raft.Load()
@@ -322,7 +322,7 @@ func (n *Node) leaderNow() (*pb.RegistryLeader, <-chan struct{}) {
 	case n.ctx.Err() != nil || server == "":
 		return nobody, changed
 	case server == n.server:
-		if mine.leader == nil {
+		if mine.leader == nil || heardTerm > mine.term {
 			return nobody, changed
 		}
 		return mine.leader, changed

@@ -23,11 +23,13 @@ const (
 	notifyPause   = time.Millisecond // initial pause before retrying a follower that lacks the entry; doubles
 )
 
-// transport wraps Raft's network transport with two changes. It caps the commit index at the last entry that a request
-// covers, as the Raft paper requires; the library's followers cap it only at the end of their own log, which is unsafe
-// if requests are reordered. And it stops the heartbeats of a leader whose disk hangs, so that it looks dead.
+// transport wraps Raft's network transport. It caps the commit index at the last entry that a request covers, as the
+// Raft paper requires; the library's followers cap it only at the end of their own log, which is unsafe if requests are
+// reordered. It stops the heartbeats of a leader whose disk hangs, so that it looks dead. It also records the replies
+// that confirm reads (quorum.go), and has its own way for incoming heartbeats (inbox.go).
 type transport struct {
 	*raft.NetworkTransport
+	inbox     <-chan raft.RPC
 	stuck     func() bool
 	followers *followers
 	accepted  *acceptances

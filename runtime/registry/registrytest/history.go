@@ -247,7 +247,7 @@ func describeIllegal(ops []porcupine.Operation) string {
 	var text strings.Builder
 	model := registers()
 	for _, register := range model.Partition(ops) {
-		if porcupine.CheckOperationsTimeout(model, register, time.Second) != porcupine.Illegal {
+		if porcupine.CheckOperationsTimeout(model, register, time.Minute) != porcupine.Illegal {
 			continue
 		}
 		slices.SortFunc(register, func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) })
