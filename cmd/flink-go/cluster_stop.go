@@ -342,7 +342,7 @@ func runsQuery(ctx context.Context, client *rest.Client, id core.JobID) bool {
 // howToResume returns the command that continues an ended job from a checkpoint or savepoint.
 func howToResume(ctx context.Context, client *rest.Client, id core.JobID, path string) string {
 	if !runsScript(ctx, client, id) {
-		return resumeCommand(path, false) + "\nAlso repeat the -D settings with which the job was started."
+		return resumeCommand(path, false)
 	}
 	if stored, err := sqlcluster.Catalog(ctx, client); err == nil && stored != nil {
 		for _, t := range stored.Tables {
@@ -361,7 +361,8 @@ func resumeCommand(path string, isScript bool) string {
 		setting := shellQuote(conf.ExecutionStateRecoveryPath.Key + "=" + path)
 		return "flink-go sql -t remote -D " + setting + " -f <script.sql>"
 	}
-	return "flink-go run -s " + shellQuote(path) + " <program> [arguments]"
+	return "flink-go run -s " + shellQuote(path) + " <program> [arguments]\n" +
+		"Also repeat the -D settings with which the job was started."
 }
 
 // shellQuote quotes a word for a POSIX shell if it needs that.

@@ -349,7 +349,7 @@ func (l *Local) canRevive() bool {
 		return len(l.JobManagers) > 0
 	}
 	_, err := os.Stat(l.WorkDir)
-	return !errors.Is(err, fs.ErrNotExist)
+	return err == nil || !l.Halted && !errors.Is(err, fs.ErrNotExist) // A kept cluster has a refusal of its own.
 }
 
 // revive restarts the crashed JobManagers at their old addresses, and the crashed TaskManagers. l records the
