@@ -75,8 +75,9 @@ func (r *role) restored(
 	}
 	c.Job.Warnings = append(c.Job.Warnings, v.Warnings...)
 	for _, s := range v.States { // Unlike a flag, a setting stays in effect when its reason is long forgotten.
-		isOfInput := strings.HasPrefix(s.Operator, "input:") // The flag's name does not tell what that costs.
-		if (r.name == "" || isOfInput) && v.UsesConsent && s.Outcome == compat.Dropped {
+		// A job with an input cannot read its records again, so the flag costs it more than its name tells.
+		isFinal := strings.HasPrefix(s.Operator, "input:") || len(resume.InputsOf(c.Job)) > 0
+		if (r.name == "" || isFinal) && v.UsesConsent && s.Outcome == compat.Dropped {
 			c.Job.Warnings = append(c.Job.Warnings, s.String())
 		}
 	}

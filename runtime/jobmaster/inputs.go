@@ -86,13 +86,14 @@ func (c *checkpoints) recordInputs(ctx context.Context, s resume.Snapshot) error
 			return err
 		}
 	}
-	if err := inputs.Record(ctx, s); err != nil {
-		return err
-	}
 	unreadable := func(err error) {
 		c.m.log.Info("cannot tell whether another input in the checkpoint directory was this job's", keyCause, err)
 	}
+	// An error discards the snapshot, so the job's own inputs move last.
 	if err := inputs.RecordRemoved(ctx, p.from, s, unreadable); err != nil {
+		return err
+	}
+	if err := inputs.Record(ctx, s); err != nil {
 		return err
 	}
 	p.latest = s.ID

@@ -101,7 +101,9 @@ func TestInputIsRenamedThereAndBackByNewJobs(t *testing.T) {
 	cancel := func() string {
 		return regexp.MustCompile(`run -s (\S+)`).FindStringSubmatch(s.run("cancel", "leaderboard"))[1]
 	}
-	wantText(t, s.run("run", "-d", "-n", "-s", cancel(), renamed), "a record that is sent again counts twice")
+	warnings := s.run("run", "-d", "-n", "-s", cancel(), renamed)
+	wantText(t, warnings, "a record that is sent again counts twice")
+	wantText(t, warnings, `operator "view:spent": dropped`)
 	must(must(service.OpenInput[string](t.Context(), client, "names")).Send(t.Context(), "ann"))
 	last := cancel()
 	out, _ := s.try("run", "-d", s.example)

@@ -142,15 +142,30 @@ func (in Inputs) write(ctx context.Context, name string, p pointer) error {
 	return nil
 }
 
-// Advance is Record for a later checkpoint. It does nothing if the inputs are no longer the job's.
+// Advance is Record for a later checkpoint. It does nothing if the inputs are no longer the job's. A pointer that was
+// deleted is written again, because the job still acknowledges records, unless the checkpoint has gone with it.
 func (in Inputs) Advance(ctx context.Context, s Snapshot) error {
 	for _, name := range InputsOf(in.Job) {
 		p, _, err := in.read(ctx, name)
-		if err != nil || p == nil || p.Job != in.Job.ID {
+		if err != nil || p != nil && p.Job != in.Job.ID {
 			return err
+		}
+		if p == nil {
+			found, err := in.has(ctx, s.URL, checkpoint.MetadataName)
+			if !found {
+				return err
+			}
 		}
 	}
 	return in.Record(ctx, s)
+}
+
+func (in Inputs) has(ctx context.Context, url, name string) (bool, error) {
+	folder, err := in.Storage.Open(ctx, url)
+	if err != nil {
+		return false, err
+	}
+	return hasFile(ctx, folder, name)
 }
 
 // Remedy says how to continue from a snapshot of the named job.
@@ -286,20 +301,16 @@ func (in Inputs) others(ctx context.Context) (names []string, _ error) {
 }
 
 func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) string {
-	has := func(url, name string) bool {
-		folder, err := in.Storage.Open(ctx, url)
-		found := false
-		if err == nil {
-			found, _ = hasFile(ctx, folder, name) // The start is refused anyway.
-		}
-		return found
-	}
 	dir, advice := checkpoint.Below(in.Root, last.Job.String()), remedy(last.JobName, last.URL)
-	if !has(last.URL, checkpoint.MetadataName) {
+	found, err := in.has(ctx, last.URL, checkpoint.MetadataName)
+	if err != nil {
+		advice = fmt.Sprintf("Its last snapshot cannot be read (%v). Mend that first. %s", err, advice)
+	} else if !found {
 		advice = fmt.Sprintf("Neither %s nor a later checkpoint is there with its %s, so copy the last one back",
 			last.URL, checkpoint.MetadataName)
 	}
-	if last.Job != in.Job.ID && has(dir, ownerName) {
+	hasOwner, _ := in.has(ctx, dir, ownerName) // The start is refused anyway.
+	if last.Job != in.Job.ID && hasOwner {
 		advice = "If that job still runs, upgrade or stop it; an unrelated program needs another input name. " +
 			"If it has ended: " + advice
 	}

@@ -144,3 +144,26 @@ func TestLastSnapshotThatCannotBeReadIsNotTakenForMoved(t *testing.T) {
 		t.Error("a snapshot is accepted without being compared with the last one")
 	}
 }
+
+func TestRunningJobWritesADeletedPointerAgainWhileItsCheckpointIsThere(t *testing.T) {
+	l, dir := new(lineage), t.TempDir()
+	l.Storage, l.Root = storage.RegistryOf(t.Context()), "file://"+dir
+	in, s := l.with(core.NewJobID(), "orders"), Snapshot{ID: 1, URL: l.Root + "/chk-1"}
+	isProtected := func() bool {
+		if err := in.Advance(t.Context(), s); err != nil {
+			t.Fatal(err)
+		}
+		next := l.with(core.NewJobID(), "orders")
+		return next.Check(t.Context(), nil, func(_, url string) string { return url }) != nil
+	}
+	if isProtected() {
+		t.Error("a pointer was written into a directory that has lost the checkpoint")
+	}
+	metadata := filepath.Join(dir, "chk-1", checkpoint.MetadataName)
+	if err := errors.Join(os.Mkdir(filepath.Dir(metadata), 0o700), os.WriteFile(metadata, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if !isProtected() {
+		t.Error("a start without state is accepted")
+	}
+}
