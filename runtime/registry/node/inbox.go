@@ -50,7 +50,7 @@ func (n *Node) onHeartbeat(inbox chan<- raft.RPC, heartbeat raft.RPC) {
 	}
 }
 
-// hearOf notes that a term has a leader. An earlier leader stops naming itself then, even if its disk holds up Raft.
+// hearOf notes that a term has a leader. This member stops naming an earlier one then, even if its disk holds up Raft.
 func (n *Node) hearOf(term uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -9,6 +9,15 @@ import (
 
 // stallInWrite holds the member's Raft goroutine in a write of the leader's next entry, until release is called.
 func stallInWrite(t *testing.T, n, leader *Node) (release func()) {
+	eventually(t, "the writes of the start have ended", func() bool {
+		for _, s := range n.servers() {
+			id, _ := memberOf(s.ID)
+			if n.announced(id) == nil {
+				return false
+			}
+		}
+		return n.raft.Load().LastIndex() == leader.raft.Load().LastIndex()
+	})
 	n.store.file.writing.Lock()
 	release = sync.OnceFunc(n.store.file.writing.Unlock)
 	t.Cleanup(release)
@@ -39,6 +48,17 @@ func TestFollowerAnswersHeartbeatsDuringASlowWrite(t *testing.T) {
 		if !accepted || err != nil {
 			t.Fatalf("accepted: %v, error: %v", accepted, err)
 		}
+	}
+}
+
+func TestFollowerInASlowWriteDoesNotNameADeposedLeader(t *testing.T) {
+	g := newGroup(t, 3, func(c *Config) { c.Heartbeat = longHeartbeat })
+	leader, follower := g.leader(), g.follower()
+	stallInWrite(t, follower, leader)
+	follower.hearOf(follower.raft.Load().CurrentTerm() + 1)
+	named, _ := follower.leaderNow()
+	if named.GetEpoch() != 0 {
+		t.Errorf("it names %s", named.GetMember())
 	}
 }
 

@@ -319,7 +319,7 @@ func (n *Node) leaderNow() (*pb.RegistryLeader, <-chan struct{}) {
 	leader := n.replica.Leader()
 	id, _ := memberOf(server)
 	switch {
-	case n.ctx.Err() != nil || server == "":
+	case n.ctx.Err() != nil || server == "" || heardTerm > r.CurrentTerm():
 		return nobody, changed
 	case server == n.server:
 		if mine.leader == nil || heardTerm > mine.term {
