@@ -49,6 +49,7 @@ FROM orders CROSS JOIN UNNEST(lines) AS line (item, pieces) GROUP BY segment_of(
 
 	// The arguments are the file of the orders and the function's body. It prints each document's address and source.
 	segmentsInDuckDB = `import duckdb, sys
+duckdb.sql("SET enable_progress_bar = false")  # A slow query would print one among the answers.
 duckdb.sql("CREATE MACRO segment_of(id, coupon) AS " + sys.argv[2])
 for row, in duckdb.execute("""
   SELECT 'segments/' || segment || '_' || status || ' ' || to_json(documents) FROM (

@@ -12,6 +12,7 @@ def literal(value: int | str | None) -> str:
 
 def main() -> None:
     db = duckdb.connect(config={"threads": 1})
+    db.execute("SET enable_progress_bar = false")  # A slow query would print one among the answers.
     for line in sys.stdin:
         case = json.loads(line)
         for name, rows in case["tables"].items():
