@@ -46,7 +46,9 @@ func ask[T any](ctx context.Context, c *child, w *waiters[T], question *pb.ToWor
 		return gone()
 	}
 	if len(*w) > 0 && c.ready {
-		if silent := time.Since((*w)[0].since); silent > c.l.cfg.Unresponsive {
+		// A request may have waited for the download and the start of the program, which is no silence of the worker.
+		silent := min(time.Since((*w)[0].since), time.Since(c.readyAt))
+		if silent > c.l.cfg.Unresponsive {
 			c.mu.Unlock()
 			err := core.E("ask worker", core.Unavailable, c.spec.Job.String(),
 				fmt.Errorf("the worker has not answered for %s: its process is stopped or locked up", silent.Round(time.Second)))

@@ -59,6 +59,7 @@ type child struct {
 	ready        bool
 	exited       bool
 	resting      bool
+	readyAt      time.Time
 	reportedAt   time.Time
 	reports      waiters[*pb.WorkerReport]
 	stacks       waiters[string]
@@ -363,7 +364,7 @@ func (c *child) read() {
 		switch m := m.GetMessage().(type) {
 		case *pb.FromWorker_Ready:
 			c.mu.Lock()
-			c.ready = true
+			c.ready, c.readyAt = true, time.Now()
 			c.mu.Unlock()
 		case *pb.FromWorker_Failed:
 			c.mu.Lock()

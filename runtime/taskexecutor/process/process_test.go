@@ -506,6 +506,25 @@ func TestSuspendedWorkerIsKilled(t *testing.T) {
 	}
 }
 
+// A request that has waited for a slow start does not count against the worker until it is ready.
+func TestSlowStartIsNoSilence(t *testing.T) {
+	f := newFixture(t, func(c *Config) { c.Unresponsive = time.Minute })
+	c := f.start(t, newRecorder(), "stop").(*child)
+	if _, err := c.Report(t.Context()); err != nil { // it is ready
+		t.Fatal(err)
+	}
+	// The worker ignores the empty message, so both requests stay open.
+	pending := waiters[string]{{make(chan string, 1), time.Now().Add(-time.Hour)}}
+	givenUp, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := ask(givenUp, c, &pending, &pb.ToWorker{}); !errors.Is(err, context.Canceled) {
+		t.Errorf("the next request has ended with: %v", err)
+	}
+	if _, err := c.Report(t.Context()); err != nil {
+		t.Errorf("the worker does not go on: %v", err)
+	}
+}
+
 // A program that never calls Execute is killed after StartLimit.
 func TestProgramThatNeverCallsExecute(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.StartLimit = 100 * time.Millisecond })
