@@ -86,11 +86,15 @@ func neighborsOf(c *catalog.Catalog, name string) (n neighbors) {
 	return n
 }
 
-// outcome is how the latest step of a table has ended. A step that may work at the next try has none.
+// outcome is how the latest step of a table has ended. A step that may work at the next try has none,
+// unless users should see why it waits.
 type outcome struct {
 	step    step
 	failure string // "" if it has succeeded
 }
+
+// diskFull is the failure of a submission that is repeated, because the table is not to blame.
+const diskFull = "the disk of the leading JobManager is full, so its job cannot be stored: it starts when there is room"
 
 func (o outcome) failed(s step) bool { return o.step == s && o.failure != "" }
 
@@ -107,6 +111,8 @@ func decide(t catalog.Table, j job, last outcome, fresh core.JobID) (*catalog.Ta
 		return nil, none
 	case r.Want == catalog.Dropped:
 		return &t, cleanUp
+	case r.Failing == diskFull && (j.exists || r.Ended != ""):
+		r.Failing = ""
 	case r.Edit != nil && !j.switching && concludeEdit(&t, j, last):
 	case t.Former != nil && r.Edit == nil && last.step == release:
 		t.Former = nil
@@ -129,7 +135,9 @@ func decide(t catalog.Table, j job, last outcome, fresh core.JobID) (*catalog.Ta
 		r.Job, r.Dormant = core.JobID{}, false
 	case j.exists || r.Directory != "":
 		end(&t, j)
-	case last.failed(submit):
+	case last.failure == diskFull && r.Failing != diskFull:
+		r.Failing = diskFull
+	case last.failed(submit) && last.failure != diskFull:
 		r.Ended, r.Reason = catalog.Failed, last.failure
 	case r.Want == catalog.Suspended:
 		r.Ended = catalog.Stopped
@@ -394,6 +402,8 @@ func statusOf(r catalog.Run, j job) (status, reason string) {
 		status, reason = "RESTARTING", j.failure+"; it waits for "+j.waiting
 	case j.failure != "":
 		status, reason = "RESTARTING", j.failure
+	case r.Failing == diskFull:
+		status, reason = "STARTING", diskFull
 	default:
 		status, reason = "STARTING", j.waiting
 	}

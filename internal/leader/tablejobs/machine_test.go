@@ -196,6 +196,30 @@ func TestDecisions(t *testing.T) {
 	}
 }
 
+func TestTableWaitsForRoomOnTheLeadersDisk(t *testing.T) {
+	full, created := outcome{submit, diskFull}, catalog.Table{Run: catalog.Run{Job: core.JobID{1}, Version: 1}}
+	waiting, _ := decide(created, job{}, full, core.JobID{2})
+	if status, reason := statusOf(waiting.Run, job{}); status != "STARTING" || reason != diskFull {
+		t.Errorf("it is %s: %q", status, reason)
+	}
+	for _, last := range []outcome{{}, full} {
+		if next, s := decide(*waiting, job{}, last, core.JobID{2}); s != submit || !reflect.DeepEqual(next, waiting) {
+			t.Errorf("after %+v: the step %q with %+v", last, s, next.Run)
+		}
+	}
+	started, _ := decide(*waiting, job{exists: true, status: core.JobCreated}, outcome{step: submit}, core.JobID{2})
+	if !reflect.DeepEqual(started.Run, created.Run) {
+		t.Errorf("with a job: %+v", started.Run)
+	}
+	waiting.Run.Want = catalog.Suspended
+	for range 2 {
+		waiting, _ = decide(*waiting, job{}, full, core.JobID{2})
+	}
+	if r := waiting.Run; r.Ended != catalog.Stopped || r.Failing != "" {
+		t.Errorf("after SUSPEND: %+v", r)
+	}
+}
+
 func TestSavepointsOfUsersAreNeitherClaimedNorDeleted(t *testing.T) {
 	for savepoint, want := range map[string]string{
 		"d/savepoint-1": "d/savepoint-1", "s" + ownSavepoints + "/savepoint-1": "s" + ownSavepoints + "/savepoint-1",

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
@@ -364,10 +365,14 @@ func (r *runner) begin(ctx context.Context, t catalog.Table, j job, s step) {
 			return
 		}
 		log.Warn("a step of a materialized table has failed", "error", err)
-		if !passes(err) && ctx.Err() == nil {
+		switch {
+		case passes(err) || ctx.Err() != nil:
+		case s == submit && (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)):
+			a.last = outcome{s, diskFull}
+		default:
 			a.last = outcome{s, err.Error()}
 		}
-		if a.last.step == none || s == cancel || s == cleanUp { // These are repeated.
+		if a.last.step == none || a.last.failure == diskFull || s == cancel || s == cleanUp { // These are repeated.
 			_ = retry.Sleep(ctx, poll)
 		}
 	})
