@@ -199,11 +199,13 @@ func TestDecisions(t *testing.T) {
 func TestTableWaitsForRoomOnTheLeadersDisk(t *testing.T) {
 	full, created := outcome{submit, diskFull}, catalog.Table{Run: catalog.Run{Job: core.JobID{1}, Version: 1}}
 	waiting, _ := decide(created, job{}, full, core.JobID{2})
-	if status, reason := statusOf(waiting.Run, job{}); status != "STARTING" || reason != diskFull {
+	status, reason := statusOf(waiting.Run, job{})
+	if status != "STARTING" || reason != diskFull {
 		t.Errorf("it is %s: %q", status, reason)
 	}
 	for _, last := range []outcome{{}, full} {
-		if next, s := decide(*waiting, job{}, last, core.JobID{2}); s != submit || !reflect.DeepEqual(next, waiting) {
+		next, s := decide(*waiting, job{}, last, core.JobID{2})
+		if s != submit || !reflect.DeepEqual(next, waiting) {
 			t.Errorf("after %+v: the step %q with %+v", last, s, next.Run)
 		}
 	}
