@@ -78,6 +78,8 @@ type table struct {
 	version         byte
 	reconciles      int // checkpoints
 	downUntil       time.Time
+	logLag          time.Duration // from a commit until its sources get the transaction
+	awaited         bool          // a reader asks for checkpoints as long as it has none to read
 
 	// These outlast an attempt.
 	checkpoint, generation int64
@@ -180,7 +182,8 @@ func (t *table) run() {
 		t.plan()
 	}
 	due := func() bool {
-		return t.pending == nil && !t.pacer.Quiet() && !now.Before(t.pacer.Due()) && !now.Before(t.pacer.NotBefore())
+		wanted := t.hurried() || !t.pacer.Quiet() && !now.Before(t.pacer.Due())
+		return t.pending == nil && wanted && !now.Before(t.pacer.NotBefore())
 	}
 	if wake := t.pacer.Wake(); due() || !wake.IsZero() && !now.Before(wake) {
 		t.plan()
@@ -190,7 +193,9 @@ func (t *table) run() {
 	}
 }
 
-func (t *table) plan() { t.deliver(t.pacer.Plan(t.w.now, false, t.unchanged())) }
+func (t *table) plan() { t.deliver(t.pacer.Plan(t.w.now, t.hurried(), t.unchanged())) }
+
+func (t *table) hurried() bool { return t.awaited && len(t.readable) == 0 && t.pending == nil }
 
 // unchanged is what the tasks would report.
 func (t *table) unchanged() bool {
@@ -366,7 +371,9 @@ func (s *source) run() {
 
 func (s *source) readLog(w *world) {
 	for log := w.logs[s.database]; s.position < len(log) && (s.position == 0 || w.random.IntN(4) > 0); s.position++ {
-		if !log[s.position].writes[s.index] {
+		if lag := s.table.logLag; lag > 0 && s.position > 0 && w.now.Sub(log[s.position].committed) < lag {
+			return
+		} else if !log[s.position].writes[s.index] {
 			continue
 		}
 		until, hold := s.boundary.Before(w.now, log[s.position].committed, s.stamp)

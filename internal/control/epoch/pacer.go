@@ -52,6 +52,7 @@ type Pacer struct {
 	logs       int // the number of tasks that read one
 	holds      map[Task]*Hold
 	heldAt     time.Time     // of the first one
+	lastHeldAt time.Time     // of the latest, even if a barrier has overtaken it
 	awaitsLags time.Duration // how long the logs wait for an input that has yet to reach them, or 0
 	waited     time.Duration // the logs, for the latest checkpoint
 	stretch    Tick          // the period that gives the inputs enough time for that
@@ -83,7 +84,11 @@ func (p *Pacer) Handle(now time.Time, from Task, m *Message) {
 	switch {
 	case m.Status != nil:
 		p.subscribers[from], p.unanswered = m.Status, false
-	case m.Hold != nil && m.Hold.After >= p.checkpoint: // Otherwise a barrier is on its way.
+	case m.Hold != nil:
+		p.lastHeldAt = now
+		if m.Hold.After < p.checkpoint { // A barrier is on its way.
+			return
+		}
 		if len(p.holds) == 0 {
 			p.heldAt = now
 		}
@@ -196,6 +201,8 @@ func (p *Pacer) choose(inputs []input, hurry bool) {
 func (p *Pacer) followInputs(inputs []input, hurry bool) (s *step, wanted bool) {
 	pressed := slices.ContainsFunc(inputs, func(in input) bool { return in.pressure != Relaxed })
 	switch {
+	case p.awaitsHold() && !pressed: // A step might pass the place where the logs will be held.
+		return nil, false
 	case hurry || pressed || !p.now.Before(p.scheduled()):
 		return nextStep(inputs, 1)
 	case p.ledByLog: // A checkpoint before its next hold would match no other table.
@@ -204,6 +211,11 @@ func (p *Pacer) followInputs(inputs []input, hurry bool) (s *step, wanted bool) 
 		return nextStep(inputs, 1)
 	}
 	return nextStep(inputs, p.period())
+}
+
+// awaitsHold reports whether the table is torn, and its logs are active. It can then be whole only at their next hold.
+func (p *Pacer) awaitsHold() bool {
+	return !p.whole && p.JoinsLog() && p.now.Before(p.lastHeldAt.Add(p.period().duration()+p.slack()))
 }
 
 // lingers reports whether a step, which may be nil, waits for the other inputs.
@@ -310,6 +322,10 @@ func (p *Pacer) NotBefore() time.Time {
 		return p.step.began.Add(deliveryPatience)
 	case p.Moving():
 		return p.step.began.Add(patience)
+	case !p.whole && len(p.holds) > 0: // The other inputs have yet to reach the held log.
+		return p.scheduled()
+	case p.awaitsHold(): // A barrier that is on its way would end the next hold at once.
+		return p.began.Add(p.slack())
 	}
 	return time.Time{}
 }
@@ -322,9 +338,11 @@ func (p *Pacer) Due() time.Time {
 	return p.lingerUntil
 }
 
+// slack is how long a checkpoint waits for an event that is expected at the end of a period.
+func (p *Pacer) slack() time.Duration { return min(p.period().duration()/2, patience) }
+
 func (p *Pacer) scheduled() time.Time {
-	period := p.period()
-	slack := min(period.duration()/2, patience)
+	period, slack := p.period(), p.slack()
 	switch held := len(p.holds); {
 	case held > 0 && p.awaitsLags > 0:
 		return p.heldAt.Add(p.awaitsLags)
