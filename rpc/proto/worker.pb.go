@@ -592,6 +592,7 @@ type FromWorker struct {
 	//	*FromWorker_Inspected
 	//	*FromWorker_Call
 	//	*FromWorker_Stirred
+	//	*FromWorker_MemoryHolder
 	Message       isFromWorker_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -724,6 +725,15 @@ func (x *FromWorker) GetStirred() *WorkerStirred {
 	return nil
 }
 
+func (x *FromWorker) GetMemoryHolder() *WorkerMemoryHolder {
+	if x != nil {
+		if x, ok := x.Message.(*FromWorker_MemoryHolder); ok {
+			return x.MemoryHolder
+		}
+	}
+	return nil
+}
+
 type isFromWorker_Message interface {
 	isFromWorker_Message()
 }
@@ -768,6 +778,10 @@ type FromWorker_Stirred struct {
 	Stirred *WorkerStirred `protobuf:"bytes,10,opt,name=stirred,proto3,oneof"` // ends a rest
 }
 
+type FromWorker_MemoryHolder struct {
+	MemoryHolder *WorkerMemoryHolder `protobuf:"bytes,11,opt,name=memory_holder,json=memoryHolder,proto3,oneof"`
+}
+
 func (*FromWorker_Ready) isFromWorker_Message() {}
 
 func (*FromWorker_Failed) isFromWorker_Message() {}
@@ -787,6 +801,8 @@ func (*FromWorker_Inspected) isFromWorker_Message() {}
 func (*FromWorker_Call) isFromWorker_Message() {}
 
 func (*FromWorker_Stirred) isFromWorker_Message() {}
+
+func (*FromWorker_MemoryHolder) isFromWorker_Message() {}
 
 type WorkerInspected struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -920,6 +936,51 @@ func (*WorkerStirred) Descriptor() ([]byte, []int) {
 	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{10}
 }
 
+// WorkerMemoryHolder explains in advance why the worker may be killed at its memory limit. It replaces the last one.
+type WorkerMemoryHolder struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Description   string                 `protobuf:"bytes,1,opt,name=description,proto3" json:"description,omitempty"` // what holds most of the memory, and the remedy; empty if no operator does
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerMemoryHolder) Reset() {
+	*x = WorkerMemoryHolder{}
+	mi := &file_rpc_proto_worker_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerMemoryHolder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerMemoryHolder) ProtoMessage() {}
+
+func (x *WorkerMemoryHolder) ProtoReflect() protoreflect.Message {
+	mi := &file_rpc_proto_worker_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerMemoryHolder.ProtoReflect.Descriptor instead.
+func (*WorkerMemoryHolder) Descriptor() ([]byte, []int) {
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *WorkerMemoryHolder) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
 type WorkerFailed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cause         *ErrorInfo             `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`
@@ -929,7 +990,7 @@ type WorkerFailed struct {
 
 func (x *WorkerFailed) Reset() {
 	*x = WorkerFailed{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[11]
+	mi := &file_rpc_proto_worker_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +1002,7 @@ func (x *WorkerFailed) String() string {
 func (*WorkerFailed) ProtoMessage() {}
 
 func (x *WorkerFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[11]
+	mi := &file_rpc_proto_worker_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +1015,7 @@ func (x *WorkerFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerFailed.ProtoReflect.Descriptor instead.
 func (*WorkerFailed) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{11}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WorkerFailed) GetCause() *ErrorInfo {
@@ -976,7 +1037,7 @@ type WorkerReport struct {
 
 func (x *WorkerReport) Reset() {
 	*x = WorkerReport{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[12]
+	mi := &file_rpc_proto_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1049,7 @@ func (x *WorkerReport) String() string {
 func (*WorkerReport) ProtoMessage() {}
 
 func (x *WorkerReport) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[12]
+	mi := &file_rpc_proto_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1062,7 @@ func (x *WorkerReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerReport.ProtoReflect.Descriptor instead.
 func (*WorkerReport) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{12}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WorkerReport) GetTasks() []*TaskReport {
@@ -1041,7 +1102,7 @@ type WorkerStacks struct {
 
 func (x *WorkerStacks) Reset() {
 	*x = WorkerStacks{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[13]
+	mi := &file_rpc_proto_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1053,7 +1114,7 @@ func (x *WorkerStacks) String() string {
 func (*WorkerStacks) ProtoMessage() {}
 
 func (x *WorkerStacks) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[13]
+	mi := &file_rpc_proto_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1066,7 +1127,7 @@ func (x *WorkerStacks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerStacks.ProtoReflect.Descriptor instead.
 func (*WorkerStacks) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{13}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WorkerStacks) GetDump() string {
@@ -1088,7 +1149,7 @@ type WorkerCall struct {
 
 func (x *WorkerCall) Reset() {
 	*x = WorkerCall{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[14]
+	mi := &file_rpc_proto_worker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1100,7 +1161,7 @@ func (x *WorkerCall) String() string {
 func (*WorkerCall) ProtoMessage() {}
 
 func (x *WorkerCall) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[14]
+	mi := &file_rpc_proto_worker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1113,7 +1174,7 @@ func (x *WorkerCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerCall.ProtoReflect.Descriptor instead.
 func (*WorkerCall) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{14}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WorkerCall) GetNumber() uint64 {
@@ -1148,7 +1209,7 @@ type WorkerAnswer struct {
 
 func (x *WorkerAnswer) Reset() {
 	*x = WorkerAnswer{}
-	mi := &file_rpc_proto_worker_proto_msgTypes[15]
+	mi := &file_rpc_proto_worker_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1221,7 @@ func (x *WorkerAnswer) String() string {
 func (*WorkerAnswer) ProtoMessage() {}
 
 func (x *WorkerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_rpc_proto_worker_proto_msgTypes[15]
+	mi := &file_rpc_proto_worker_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1234,7 @@ func (x *WorkerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerAnswer.ProtoReflect.Descriptor instead.
 func (*WorkerAnswer) Descriptor() ([]byte, []int) {
-	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{15}
+	return file_rpc_proto_worker_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WorkerAnswer) GetNumber() uint64 {
@@ -1246,7 +1307,7 @@ const file_rpc_proto_worker_proto_rawDesc = "" +
 	"\x13WorkerReportRequest\x12\x19\n" +
 	"\bmay_rest\x18\x01 \x01(\bR\amayRest\x12\x12\n" +
 	"\x04ping\x18\x02 \x01(\bR\x04ping\"\x14\n" +
-	"\x12WorkerStackRequest\"\xa8\x04\n" +
+	"\x12WorkerStackRequest\"\xef\x04\n" +
 	"\n" +
 	"FromWorker\x12/\n" +
 	"\x05ready\x18\x01 \x01(\v2\x17.flinkgo.v1.WorkerReadyH\x00R\x05ready\x122\n" +
@@ -1261,14 +1322,17 @@ const file_rpc_proto_worker_proto_rawDesc = "" +
 	"\tinspected\x18\b \x01(\v2\x1b.flinkgo.v1.WorkerInspectedH\x00R\tinspected\x12,\n" +
 	"\x04call\x18\t \x01(\v2\x16.flinkgo.v1.WorkerCallH\x00R\x04call\x125\n" +
 	"\astirred\x18\n" +
-	" \x01(\v2\x19.flinkgo.v1.WorkerStirredH\x00R\astirredB\t\n" +
+	" \x01(\v2\x19.flinkgo.v1.WorkerStirredH\x00R\astirred\x12E\n" +
+	"\rmemory_holder\x18\v \x01(\v2\x1e.flinkgo.v1.WorkerMemoryHolderH\x00R\fmemoryHolderB\t\n" +
 	"\amessage\"\x8c\x01\n" +
 	"\x0fWorkerInspected\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12<\n" +
 	"\bresponse\x18\x02 \x01(\v2 .flinkgo.v1.InspectTasksResponseR\bresponse\x12+\n" +
 	"\x05cause\x18\x03 \x01(\v2\x15.flinkgo.v1.ErrorInfoR\x05cause\"\r\n" +
 	"\vWorkerReady\"\x0f\n" +
-	"\rWorkerStirred\";\n" +
+	"\rWorkerStirred\"6\n" +
+	"\x12WorkerMemoryHolder\x12 \n" +
+	"\vdescription\x18\x01 \x01(\tR\vdescription\";\n" +
 	"\fWorkerFailed\x12+\n" +
 	"\x05cause\x18\x01 \x01(\v2\x15.flinkgo.v1.ErrorInfoR\x05cause\"\xa9\x01\n" +
 	"\fWorkerReport\x12,\n" +
@@ -1300,7 +1364,7 @@ func file_rpc_proto_worker_proto_rawDescGZIP() []byte {
 	return file_rpc_proto_worker_proto_rawDescData
 }
 
-var file_rpc_proto_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_rpc_proto_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_rpc_proto_worker_proto_goTypes = []any{
 	(*ToWorker)(nil),                     // 0: flinkgo.v1.ToWorker
 	(*WorkerLimits)(nil),                 // 1: flinkgo.v1.WorkerLimits
@@ -1313,60 +1377,62 @@ var file_rpc_proto_worker_proto_goTypes = []any{
 	(*WorkerInspected)(nil),              // 8: flinkgo.v1.WorkerInspected
 	(*WorkerReady)(nil),                  // 9: flinkgo.v1.WorkerReady
 	(*WorkerStirred)(nil),                // 10: flinkgo.v1.WorkerStirred
-	(*WorkerFailed)(nil),                 // 11: flinkgo.v1.WorkerFailed
-	(*WorkerReport)(nil),                 // 12: flinkgo.v1.WorkerReport
-	(*WorkerStacks)(nil),                 // 13: flinkgo.v1.WorkerStacks
-	(*WorkerCall)(nil),                   // 14: flinkgo.v1.WorkerCall
-	(*WorkerAnswer)(nil),                 // 15: flinkgo.v1.WorkerAnswer
-	nil,                                  // 16: flinkgo.v1.WorkerStart.ConfigEntry
-	(*SubmitTasksRequest)(nil),           // 17: flinkgo.v1.SubmitTasksRequest
-	(*CancelTasksRequest)(nil),           // 18: flinkgo.v1.CancelTasksRequest
-	(*DeliverOperatorEventsRequest)(nil), // 19: flinkgo.v1.DeliverOperatorEventsRequest
-	(*CheckpointTasksRequest)(nil),       // 20: flinkgo.v1.CheckpointTasksRequest
-	(*InspectTasksRequest)(nil),          // 21: flinkgo.v1.InspectTasksRequest
-	(*TaskState)(nil),                    // 22: flinkgo.v1.TaskState
-	(*OperatorEvent)(nil),                // 23: flinkgo.v1.OperatorEvent
-	(*CheckpointReport)(nil),             // 24: flinkgo.v1.CheckpointReport
-	(*InspectTasksResponse)(nil),         // 25: flinkgo.v1.InspectTasksResponse
-	(*ErrorInfo)(nil),                    // 26: flinkgo.v1.ErrorInfo
-	(*TaskReport)(nil),                   // 27: flinkgo.v1.TaskReport
-	(*MetricGroup)(nil),                  // 28: flinkgo.v1.MetricGroup
+	(*WorkerMemoryHolder)(nil),           // 11: flinkgo.v1.WorkerMemoryHolder
+	(*WorkerFailed)(nil),                 // 12: flinkgo.v1.WorkerFailed
+	(*WorkerReport)(nil),                 // 13: flinkgo.v1.WorkerReport
+	(*WorkerStacks)(nil),                 // 14: flinkgo.v1.WorkerStacks
+	(*WorkerCall)(nil),                   // 15: flinkgo.v1.WorkerCall
+	(*WorkerAnswer)(nil),                 // 16: flinkgo.v1.WorkerAnswer
+	nil,                                  // 17: flinkgo.v1.WorkerStart.ConfigEntry
+	(*SubmitTasksRequest)(nil),           // 18: flinkgo.v1.SubmitTasksRequest
+	(*CancelTasksRequest)(nil),           // 19: flinkgo.v1.CancelTasksRequest
+	(*DeliverOperatorEventsRequest)(nil), // 20: flinkgo.v1.DeliverOperatorEventsRequest
+	(*CheckpointTasksRequest)(nil),       // 21: flinkgo.v1.CheckpointTasksRequest
+	(*InspectTasksRequest)(nil),          // 22: flinkgo.v1.InspectTasksRequest
+	(*TaskState)(nil),                    // 23: flinkgo.v1.TaskState
+	(*OperatorEvent)(nil),                // 24: flinkgo.v1.OperatorEvent
+	(*CheckpointReport)(nil),             // 25: flinkgo.v1.CheckpointReport
+	(*InspectTasksResponse)(nil),         // 26: flinkgo.v1.InspectTasksResponse
+	(*ErrorInfo)(nil),                    // 27: flinkgo.v1.ErrorInfo
+	(*TaskReport)(nil),                   // 28: flinkgo.v1.TaskReport
+	(*MetricGroup)(nil),                  // 29: flinkgo.v1.MetricGroup
 }
 var file_rpc_proto_worker_proto_depIdxs = []int32{
 	3,  // 0: flinkgo.v1.ToWorker.start:type_name -> flinkgo.v1.WorkerStart
-	17, // 1: flinkgo.v1.ToWorker.deploy:type_name -> flinkgo.v1.SubmitTasksRequest
-	18, // 2: flinkgo.v1.ToWorker.cancel:type_name -> flinkgo.v1.CancelTasksRequest
-	19, // 3: flinkgo.v1.ToWorker.events:type_name -> flinkgo.v1.DeliverOperatorEventsRequest
+	18, // 1: flinkgo.v1.ToWorker.deploy:type_name -> flinkgo.v1.SubmitTasksRequest
+	19, // 2: flinkgo.v1.ToWorker.cancel:type_name -> flinkgo.v1.CancelTasksRequest
+	20, // 3: flinkgo.v1.ToWorker.events:type_name -> flinkgo.v1.DeliverOperatorEventsRequest
 	4,  // 4: flinkgo.v1.ToWorker.stop:type_name -> flinkgo.v1.WorkerStop
 	5,  // 5: flinkgo.v1.ToWorker.report:type_name -> flinkgo.v1.WorkerReportRequest
 	6,  // 6: flinkgo.v1.ToWorker.stacks:type_name -> flinkgo.v1.WorkerStackRequest
-	20, // 7: flinkgo.v1.ToWorker.checkpoint:type_name -> flinkgo.v1.CheckpointTasksRequest
+	21, // 7: flinkgo.v1.ToWorker.checkpoint:type_name -> flinkgo.v1.CheckpointTasksRequest
 	2,  // 8: flinkgo.v1.ToWorker.inspect:type_name -> flinkgo.v1.WorkerInspection
-	15, // 9: flinkgo.v1.ToWorker.answer:type_name -> flinkgo.v1.WorkerAnswer
+	16, // 9: flinkgo.v1.ToWorker.answer:type_name -> flinkgo.v1.WorkerAnswer
 	1,  // 10: flinkgo.v1.ToWorker.limits:type_name -> flinkgo.v1.WorkerLimits
-	21, // 11: flinkgo.v1.WorkerInspection.request:type_name -> flinkgo.v1.InspectTasksRequest
-	16, // 12: flinkgo.v1.WorkerStart.config:type_name -> flinkgo.v1.WorkerStart.ConfigEntry
+	22, // 11: flinkgo.v1.WorkerInspection.request:type_name -> flinkgo.v1.InspectTasksRequest
+	17, // 12: flinkgo.v1.WorkerStart.config:type_name -> flinkgo.v1.WorkerStart.ConfigEntry
 	9,  // 13: flinkgo.v1.FromWorker.ready:type_name -> flinkgo.v1.WorkerReady
-	11, // 14: flinkgo.v1.FromWorker.failed:type_name -> flinkgo.v1.WorkerFailed
-	22, // 15: flinkgo.v1.FromWorker.state:type_name -> flinkgo.v1.TaskState
-	23, // 16: flinkgo.v1.FromWorker.event:type_name -> flinkgo.v1.OperatorEvent
-	12, // 17: flinkgo.v1.FromWorker.report:type_name -> flinkgo.v1.WorkerReport
-	13, // 18: flinkgo.v1.FromWorker.stacks:type_name -> flinkgo.v1.WorkerStacks
-	24, // 19: flinkgo.v1.FromWorker.checkpoint:type_name -> flinkgo.v1.CheckpointReport
+	12, // 14: flinkgo.v1.FromWorker.failed:type_name -> flinkgo.v1.WorkerFailed
+	23, // 15: flinkgo.v1.FromWorker.state:type_name -> flinkgo.v1.TaskState
+	24, // 16: flinkgo.v1.FromWorker.event:type_name -> flinkgo.v1.OperatorEvent
+	13, // 17: flinkgo.v1.FromWorker.report:type_name -> flinkgo.v1.WorkerReport
+	14, // 18: flinkgo.v1.FromWorker.stacks:type_name -> flinkgo.v1.WorkerStacks
+	25, // 19: flinkgo.v1.FromWorker.checkpoint:type_name -> flinkgo.v1.CheckpointReport
 	8,  // 20: flinkgo.v1.FromWorker.inspected:type_name -> flinkgo.v1.WorkerInspected
-	14, // 21: flinkgo.v1.FromWorker.call:type_name -> flinkgo.v1.WorkerCall
+	15, // 21: flinkgo.v1.FromWorker.call:type_name -> flinkgo.v1.WorkerCall
 	10, // 22: flinkgo.v1.FromWorker.stirred:type_name -> flinkgo.v1.WorkerStirred
-	25, // 23: flinkgo.v1.WorkerInspected.response:type_name -> flinkgo.v1.InspectTasksResponse
-	26, // 24: flinkgo.v1.WorkerInspected.cause:type_name -> flinkgo.v1.ErrorInfo
-	26, // 25: flinkgo.v1.WorkerFailed.cause:type_name -> flinkgo.v1.ErrorInfo
-	27, // 26: flinkgo.v1.WorkerReport.tasks:type_name -> flinkgo.v1.TaskReport
-	28, // 27: flinkgo.v1.WorkerReport.process:type_name -> flinkgo.v1.MetricGroup
-	26, // 28: flinkgo.v1.WorkerAnswer.error:type_name -> flinkgo.v1.ErrorInfo
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	11, // 23: flinkgo.v1.FromWorker.memory_holder:type_name -> flinkgo.v1.WorkerMemoryHolder
+	26, // 24: flinkgo.v1.WorkerInspected.response:type_name -> flinkgo.v1.InspectTasksResponse
+	27, // 25: flinkgo.v1.WorkerInspected.cause:type_name -> flinkgo.v1.ErrorInfo
+	27, // 26: flinkgo.v1.WorkerFailed.cause:type_name -> flinkgo.v1.ErrorInfo
+	28, // 27: flinkgo.v1.WorkerReport.tasks:type_name -> flinkgo.v1.TaskReport
+	29, // 28: flinkgo.v1.WorkerReport.process:type_name -> flinkgo.v1.MetricGroup
+	27, // 29: flinkgo.v1.WorkerAnswer.error:type_name -> flinkgo.v1.ErrorInfo
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_rpc_proto_worker_proto_init() }
@@ -1401,6 +1467,7 @@ func file_rpc_proto_worker_proto_init() {
 		(*FromWorker_Inspected)(nil),
 		(*FromWorker_Call)(nil),
 		(*FromWorker_Stirred)(nil),
+		(*FromWorker_MemoryHolder)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1408,7 +1475,7 @@ func file_rpc_proto_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_rpc_proto_worker_proto_rawDesc), len(file_rpc_proto_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -29,9 +29,10 @@ const (
 
 // holdings is what a task knows of its memory.
 type holdings struct {
-	scope *memory.Scope
-	hold  atomic.Pointer[heapguard.Hold] // that the task has yet to obey
-	next  time.Duration                  // when keyed state is weighed again; only for the task's goroutine
+	scope    *memory.Scope
+	hold     atomic.Pointer[heapguard.Hold] // that the task has yet to obey
+	estimate atomic.Pointer[func()]         // to call after the estimate that the guard has asked for
+	next     time.Duration                  // when keyed state is weighed again; only for the task's goroutine
 }
 
 // contextOf returns the context of operator i, which makes it the owner of the accounts that are opened with it.
@@ -67,6 +68,16 @@ func (t *Task) weighIfDue(now time.Duration) {
 	t.memory.next = now + max(weighEvery, weighShare*(t.elapsed()-now))
 }
 
+// obeyGuard does what the guard of the worker's memory has asked for.
+func (t *Task) obeyGuard() {
+	done := t.memory.estimate.Swap(nil)
+	if done != nil {
+		t.weighState(false)
+		(*done)()
+	}
+	t.obeyHold()
+}
+
 // obeyHold waits while the worker's guard collects garbage, and weighs the state if that was not enough.
 func (t *Task) obeyHold() {
 	h := t.memory.hold.Swap(nil)
@@ -93,7 +104,7 @@ func (t *Task) obeyHoldsIn(r *snapshot.Restored) {
 		read := r.Parts[i].Read
 		r.Parts[i].Read = func(section int, groups core.KeyGroupRange, each func(int, []byte) error) error {
 			return read(section, groups, func(group int, payload []byte) error {
-				t.obeyHold()
+				t.obeyGuard()
 				if t.ending.Load() {
 					return context.Cause(t.ctx)
 				}
@@ -110,7 +121,13 @@ type guarded struct{ t *Task }
 
 func (g guarded) Hold(h *heapguard.Hold) {
 	g.t.memory.hold.Store(h)
-	g.t.gate.Run(g.t.obeyHold)
+	g.t.gate.Run(g.t.obeyGuard)
+}
+
+func (g guarded) Estimate(done func()) {
+	if g.t.memory.estimate.Swap(&done) == nil { // A task that is stuck in a record collects no further requests.
+		g.t.gate.Run(g.t.obeyGuard)
+	}
 }
 
 func (g guarded) Holdings() []memory.Holding { return g.t.memory.scope.Holdings() }

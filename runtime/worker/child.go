@@ -221,7 +221,7 @@ func serve(ctx context.Context, conn net.Conn, listener net.Listener, compiled *
 		s.fail(err)
 		return exitRefused
 	}
-	s.host, s.guard = host, host.guard()
+	s.host, s.guard = host, host.guard(s.announceHolder)
 	warmHeap(hello.GetWarmHeapBytes())
 	s.sender.Send(&pb.FromWorker{Message: &pb.FromWorker_Ready{Ready: &pb.WorkerReady{}}})
 	ctx, end := context.WithCancel(ctx)
@@ -237,6 +237,12 @@ func serve(ctx context.Context, conn net.Conn, listener net.Listener, compiled *
 	stopReading := context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })
 	defer stopReading()
 	return s.loop(ctx)
+}
+
+// announceHolder tells the TaskManager what to report if the worker is killed at its memory limit.
+func (s *server) announceHolder(description string) {
+	holder := &pb.WorkerMemoryHolder{Description: description}
+	s.sender.Send(&pb.FromWorker{Message: &pb.FromWorker_MemoryHolder{MemoryHolder: holder}})
 }
 
 // fail tells the TaskManager why the worker is about to exit.

@@ -60,7 +60,7 @@ func withBuffers(process metrics.Provider, buffers *memory.Budget) metrics.Provi
 
 // guard returns the guard of a worker process, or nil if its TaskManager has given it no memory limit. The program may
 // have set another limit for the Go runtime, but that is not where the process is killed.
-func (h *Host) guard() *heapguard.Guard {
+func (h *Host) guard(announce func(holder string)) *heapguard.Guard {
 	limit, err := strconv.ParseInt(os.Getenv("GOMEMLIMIT"), 10, 64)
 	if err != nil {
 		return nil
@@ -74,7 +74,7 @@ func (h *Host) guard() *heapguard.Guard {
 			}
 		}
 		return tasks
-	})
+	}, announce)
 }
 
 // batchMemory returns the memory budget of operators that spill. As in Flink, it is the managed memory of the job's

@@ -2,7 +2,7 @@ package heapguard
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -21,6 +21,8 @@ const (
 	failFrom      = 100 // of resident memory without garbage
 	desperateFrom = 108 // of resident memory, while the tasks are held
 	culpritsFrom  = 10  // a smaller holder is not to blame
+	announcedFrom = 30  // the same in advance, when anything may yet take the rest
+	surveyEvery   = 5   // of a change in live data
 )
 
 const (
@@ -34,6 +36,8 @@ const (
 type Task interface {
 	// Hold stops the task between two records until h is released.
 	Hold(h *Hold)
+	// Estimate makes the task estimate its holdings between two records, and then call done, which does not block.
+	Estimate(done func())
 	// Holdings lists what it holds, the largest first.
 	Holdings() []memory.Holding
 	Done() <-chan struct{}
@@ -62,13 +66,18 @@ type Guard struct {
 	limit   int64 // in force
 	resting atomic.Bool
 	look    chan struct{} // capacity 1; makes Run look at the memory
+	survey  survey
 }
 
-// New returns the guard of this process, whose heap has the given limit.
-func New(limit int64, tasks func() []Task) *Guard { return newGuard(self{}, limit, tasks) }
+// New returns the guard of this process, whose heap has the given limit. The guard calls announce whenever it has a
+// new description of the largest holder, which is "" if there is none any more.
+func New(limit int64, tasks func() []Task, announce func(holder string)) *Guard {
+	return newGuard(self{}, limit, tasks, announce)
+}
 
-func newGuard(p Process, limit int64, tasks func() []Task) *Guard {
+func newGuard(p Process, limit int64, tasks func() []Task, announce func(string)) *Guard {
 	g := &Guard{process: p, tasks: tasks, limit: limit, look: make(chan struct{}, 1)}
+	g.survey = survey{announce: announce, answered: make(chan struct{}, 1)}
 	g.wanted.Store(limit)
 	return g
 }
@@ -90,12 +99,15 @@ func (g *Guard) Rest(resting bool) {
 // held, and the process must exit.
 func (g *Guard) Run(ctx context.Context) error {
 	notifyOfCycles(cycles{ctx.Done(), g.look})
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	timer := time.NewTimer(maxPause)
 	defer timer.Stop()
 	for {
 		timer.Stop()
-		if metrics.Read(live); int64(live[0].Value.Uint64()) > min(g.limit, g.wanted.Load())/100*watchedFrom {
+		metrics.Read(sample)
+		live := int64(sample[0].Value.Uint64())
+		g.surveyIfChanged(live)
+		if live > min(g.limit, g.wanted.Load())/100*watchedFrom {
 			pause, err := g.check(ctx)
 			if err != nil {
 				return err
@@ -108,6 +120,8 @@ func (g *Guard) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-g.look:
+		case <-g.survey.answered:
+			g.announceHolder()
 		case <-timer.C:
 		}
 	}
@@ -160,8 +174,9 @@ func (g *Guard) intervene(ctx context.Context) (pause time.Duration, err error) 
 			}
 		}
 	}
-	if err := g.verdict(tasks, g.process.Resident()); err != nil && ctx.Err() == nil {
-		return 0, err
+	holder := g.largestHolder(tasks, g.process.Resident(), culpritsFrom)
+	if holder != "" && ctx.Err() == nil {
+		return 0, errors.New("out of memory: " + holder)
 	}
 	<-collected
 	return maxPause, nil
@@ -186,33 +201,6 @@ func (g *Guard) await(ctx context.Context, this, that <-chan struct{}) bool {
 			}
 		}
 	}
-}
-
-// verdict names the tracked holder that takes the most in all its subtasks together. It returns nil if none is large
-// enough to be blamed.
-func (g *Guard) verdict(tasks []Task, resident int64) error {
-	sums := map[memory.Holding]int64{} // by holding without its bytes
-	var largest memory.Holding
-	var known int64
-	for _, t := range tasks {
-		for _, h := range t.Holdings() {
-			bytes := h.Bytes
-			known, h.Bytes = known+bytes, 0
-			if sums[h] += bytes; h.Remedy != "" && sums[h] > sums[largest] {
-				largest = h
-			}
-		}
-	}
-	if sums[largest] < g.percent(culpritsFrom) {
-		return nil
-	}
-	others := ""
-	if unknown := resident - known; unknown > resident/2 {
-		others = fmt.Sprintf(". About %s are not in any operator's state or buffers: check the program's own variables",
-			memory.Format(unknown))
-	}
-	return fmt.Errorf("out of memory: operator %q holds about %s of the worker's %s in %s: %s%s", largest.Operator,
-		memory.Format(min(sums[largest], g.limit)), memory.Format(g.limit), largest.What, largest.Remedy, others)
 }
 
 // self is the Process that runs this code.

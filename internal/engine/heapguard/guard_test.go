@@ -1,6 +1,7 @@
 package heapguard
 
 import (
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -27,6 +28,7 @@ type blockedTask struct {
 }
 
 func (t *blockedTask) Hold(h *Hold)               { t.hold = h }
+func (t *blockedTask) Estimate(func())            {}
 func (t *blockedTask) Holdings() []memory.Holding { return t.holdings }
 func (t *blockedTask) Done() <-chan struct{}      { return nil }
 
@@ -72,7 +74,7 @@ func TestGuard(t *testing.T) {
 					tasks = append(tasks, &blockedTask{holdings: holdings})
 				}
 				p := &fakeProcess{c.live * mib, c.garbage * mib}
-				g := newGuard(p, 100*mib, func() []Task { return tasks })
+				g := newGuard(p, 100*mib, func() []Task { return tasks }, nil)
 				if c.newLimit > 0 {
 					g.SetLimit(c.newLimit * mib)
 				}
@@ -105,9 +107,49 @@ func TestGuardSpeaksBeforeTheWorkerIsKilled(t *testing.T) {
 		p := &runaway{end: t.Context().Done()}
 		p.resident.Store(102 * mib)
 		task := &blockedTask{holdings: []memory.Holding{{Operator: "Top", What: "records", Remedy: "less", Bytes: 60 * mib}}}
-		_, err := newGuard(p, 100*mib, func() []Task { return []Task{task} }).check(t.Context())
+		_, err := newGuard(p, 100*mib, func() []Task { return []Task{task} }, nil).check(t.Context())
 		if err == nil || !strings.Contains(err.Error(), `"Top"`) || p.resident.Load() > 111*mib {
 			t.Errorf("got %v at %d MiB", err, p.resident.Load()/mib)
 		}
 	})
+}
+
+// growingTask knows the size of its state only after an estimate.
+type growingTask struct {
+	blockedTask
+	state int64
+}
+
+func (t *growingTask) Estimate(done func()) {
+	t.holdings = []memory.Holding{{Operator: "Sum", What: "state", Remedy: "use the disk", Bytes: t.state}}
+	done()
+}
+
+func TestTheLargestHolderIsAnnouncedWhileTheHeapGrows(t *testing.T) {
+	const holds = `operator "Sum" holds about %s MiB of the worker's 100 MiB in state: use the disk`
+	task, announced := new(growingTask), ""
+	g := newGuard(nil, 100*mib, func() []Task { return []Task{task} }, func(holder string) { announced = holder })
+	for _, step := range []struct {
+		live, state int64
+		want        string
+	}{
+		{8, 6, ""},
+		{20, 18, ""},
+		{40, 38, fmt.Sprintf(holds, "38.0")},
+		{43, 41, fmt.Sprintf(holds, "38.0")},
+		{60, 58, fmt.Sprintf(holds, "58.0")},
+		{10, 1, ""},
+		{70, 1, ""},
+	} {
+		task.state = step.state * mib
+		g.surveyIfChanged(step.live * mib)
+		select {
+		case <-g.survey.answered:
+			g.announceHolder()
+		default:
+		}
+		if announced != step.want {
+			t.Errorf("at %d MiB: got %q, want %q", step.live, announced, step.want)
+		}
+	}
 }

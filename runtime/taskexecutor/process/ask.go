@@ -45,7 +45,7 @@ func ask[T any](ctx context.Context, c *child, w *waiters[T], question *pb.ToWor
 		c.mu.Unlock()
 		return gone()
 	}
-	if len(*w) > 0 && c.ready {
+	if len(*w) > 0 && !c.readyAt.IsZero() {
 		// A request may have waited for the download and the start of the program, which is no silence of the worker.
 		silent := min(time.Since((*w)[0].since), time.Since(c.readyAt))
 		if silent > c.l.cfg.Unresponsive {

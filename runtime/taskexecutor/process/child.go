@@ -52,14 +52,14 @@ type child struct {
 	limit        int64   // memory limit currently enforced
 	group        *cgroup // nil without a cgroup
 	exceeded     bool    // it was killed for exceeding limit
+	holder       string  // what holds most of its memory, as it has last announced
 	stopped      bool    // Stop was called
 	jobOver      bool    // the argument of Stop
 	killed       error   // cause of Kill
 	failed       *pb.ErrorInfo
-	ready        bool
 	exited       bool
 	resting      bool
-	readyAt      time.Time
+	readyAt      time.Time // zero until it has called Execute
 	reportedAt   time.Time
 	reports      waiters[*pb.WorkerReport]
 	stacks       waiters[string]
@@ -289,7 +289,7 @@ func (c *child) exec(job *graph.JobGraph, path, dir string) (*pb.ErrorInfo, erro
 	reading.Wait()
 	streams.Wait()
 	c.mu.Lock()
-	ready, memory, exceeded := c.ready, c.limit, c.exceeded
+	ready, memory, exceeded, holder := !c.readyAt.IsZero(), c.limit, c.exceeded, c.holder
 	c.mu.Unlock()
 	return exitCause(c.spec.Job, exit{
 		state:      cmd.ProcessState,
@@ -297,6 +297,7 @@ func (c *child) exec(job *graph.JobGraph, path, dir string) (*pb.ErrorInfo, erro
 		ready:      ready,
 		limit:      memory,
 		overLimit:  exceeded || group.oomKilled(),
+		holder:     holder,
 		machineOOM: proc.OOMKills() != kills,
 	}), nil
 }
@@ -304,7 +305,7 @@ func (c *child) exec(job *graph.JobGraph, path, dir string) (*pb.ErrorInfo, erro
 // notStarted kills a program that has not called Execute within StartLimit.
 func (c *child) notStarted() {
 	c.mu.Lock()
-	ready := c.ready
+	ready := !c.readyAt.IsZero()
 	c.mu.Unlock()
 	if !ready {
 		c.Kill(core.E("start worker of job", core.UserCode, c.spec.Job.String(),
@@ -364,11 +365,15 @@ func (c *child) read() {
 		switch m := m.GetMessage().(type) {
 		case *pb.FromWorker_Ready:
 			c.mu.Lock()
-			c.ready, c.readyAt = true, time.Now()
+			c.readyAt = time.Now()
 			c.mu.Unlock()
 		case *pb.FromWorker_Failed:
 			c.mu.Lock()
 			c.failed = m.Failed.GetCause()
+			c.mu.Unlock()
+		case *pb.FromWorker_MemoryHolder:
+			c.mu.Lock()
+			c.holder = m.MemoryHolder.GetDescription()
 			c.mu.Unlock()
 		case *pb.FromWorker_State:
 			c.events.TaskState(m.State)

@@ -20,6 +20,7 @@ type exit struct {
 	ready      bool             // it had called Execute
 	limit      int64            // its memory limit
 	overLimit  bool             // it, or a child of it, was killed at the memory limit
+	holder     string           // what held most of its memory, if it has said so
 	machineOOM bool             // the kernel's OOM killer has killed some process while it ran
 }
 
@@ -28,6 +29,9 @@ func exitCause(job core.JobID, e exit) *pb.ErrorInfo {
 	what, kind := describeExit(e.state), core.UserCode
 	signal := killedBy(e.state)
 	switch {
+	case e.overLimit && e.holder != "":
+		what = fmt.Sprintf("out of memory: %s. That was the last measurement before the worker was killed at its limit "+
+			"of %d MiB, so other memory may have grown since", e.holder, e.limit>>20)
 	case e.overLimit:
 		what = fmt.Sprintf("out of memory: it was killed at its limit of %d MiB", e.limit>>20)
 	case signal == syscall.SIGKILL && e.machineOOM:

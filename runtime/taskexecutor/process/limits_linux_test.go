@@ -92,6 +92,26 @@ func TestWorkerAboveItsLimitIsKilledWithoutCgroup(t *testing.T) {
 	}
 }
 
+func TestKillAtTheLimitNamesTheAnnouncedHolder(t *testing.T) {
+	if raceEnabled {
+		t.Skip("the race detector needs more memory")
+	}
+	const holder = `operator "Sum" holds much`
+	f, r := newFixture(t, func(c *Config) { c.MemoryPerSlot = 64 << 20 }), newRecorder()
+	w := f.start(t, r, "announce", strconv.Itoa(80<<20), holder)
+	w.Deploy(&pb.SubmitTasksRequest{})
+	select {
+	case <-r.states:
+	case cause := <-r.exited:
+		t.Fatal(cause)
+	}
+	w.Deploy(&pb.SubmitTasksRequest{})
+	cause := r.wait(t).GetMessage()
+	if !strings.Contains(cause, "out of memory: "+holder) || !strings.Contains(cause, "at its limit of 64 MiB") {
+		t.Errorf("cause %v", cause)
+	}
+}
+
 func TestProcessorsFollowTheTaskManagersQuota(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	c := &child{l: &Launcher{cfg: Config{SlotsTotal: 4}}}

@@ -153,6 +153,15 @@ func misbehave(what string, args []string, l net.Listener, send func(*pb.FromWor
 			keep = append(keep, b)
 			runtime.KeepAlive(keep)
 		}
+	case "announce": // The first deployment names a holder, and the second takes the memory.
+		if held != nil {
+			misbehave("hold", args, l, send)
+			return
+		}
+		held = []byte{}
+		holder := &pb.WorkerMemoryHolder{Description: args[2]}
+		send(&pb.FromWorker{Message: &pb.FromWorker_MemoryHolder{MemoryHolder: holder}})
+		send(state("RUNNING"))
 	case "hold":
 		size, _ := strconv.Atoi(args[1])
 		held = bytes.Repeat([]byte{1}, size)
