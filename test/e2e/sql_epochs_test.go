@@ -77,6 +77,7 @@ func TestGraphsOfTablesShowWholeTransactions(t *testing.T) {
 
 	const opening = bankAccounts * (bankAccounts + 1) / 2
 	shown := map[string]*atomic.Int64{} // the transfers that each query has seen
+	var switches atomic.Int64           // odd while rgt is suspended
 	for _, query := range []string{
 		"SELECT credit, debit FROM balances",
 		"SELECT credit, debit FROM diamond",
@@ -87,10 +88,14 @@ func TestGraphsOfTablesShowWholeTransactions(t *testing.T) {
 		c, latest := connect(), new(atomic.Int64)
 		shown[query] = latest
 		repeat(prereq.Size[time.Duration](500, 50)*time.Millisecond, func() {
+			began, before := time.Now(), switches.Load()
 			credit, debit, err := sumColumns(ctx, c, query)
+			// While rgt is suspended, diamond cannot follow lft, and a query of both waits for a minute at most.
+			gaveUp := (before%2 == 1 || switches.Load() != before) && time.Since(began) > time.Minute
 			switch n := (credit - opening) / 14; {
 			case ctx.Err() != nil:
 			case err != nil && strings.Contains(err.Error(), "repeat it"): // A fault has ended a read that had begun.
+			case gaveUp && strings.Contains(fmt.Sprint(err), "table diamond is behind table lft"):
 			case err != nil || credit != debit || (credit-opening)%14 != 0 || n < latest.Load():
 				t.Errorf("%s: %d credits and %d debits after %d transfers: %v", query, credit, debit, latest.Load(), err)
 			default:
@@ -122,6 +127,7 @@ func TestGraphsOfTablesShowWholeTransactions(t *testing.T) {
 	goesOn("a rescale")
 	s.flinkGo("cancel", "balances")
 	goesOn("a cancellation")
+	switches.Add(1)
 	run("ALTER MATERIALIZED TABLE rgt SUSPEND")
 	suspendedAt := transfers.Load()
 	s.must(s.m.Await(time.Minute, "later transfers", func(ctx context.Context) (bool, error) {
@@ -134,6 +140,7 @@ func TestGraphsOfTablesShowWholeTransactions(t *testing.T) {
 		t.Errorf("a join with a suspended table: %v", err)
 	}
 	run("ALTER MATERIALIZED TABLE rgt RESUME")
+	switches.Add(1)
 	goesOn("a refill during a suspension")
 	for range prereq.Size(1, 10) {
 		for i, pid := range s.m.Workers() {
