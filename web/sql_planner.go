@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -13,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
@@ -30,7 +28,6 @@ import (
 	"github.com/flink-go/flink-go/internal/leader/sqlpool"
 	"github.com/flink-go/flink-go/internal/leader/tablejobs"
 	"github.com/flink-go/flink-go/internal/sys/fileaccess"
-	"github.com/flink-go/flink-go/internal/sys/memory"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
@@ -157,26 +154,6 @@ func (s *sqlService) store(ctx context.Context, p *graph.Program) error {
 		s.key = p.Blob
 	}
 	return err
-}
-
-// checkRoom refuses a program that cannot fit on the disk of the store. A materialized table tries again and again, and
-// each failed copy would briefly take the space that is left for the registry.
-func checkRoom(blobs Blobs, size int64) error {
-	var disk syscall.Statfs_t
-	store, onDisk := blobs.(interface{ Dir() string })
-	if !onDisk || syscall.Statfs(store.Dir(), &disk) != nil || disk.Blocks == 0 {
-		return nil // The free space is unknown, so the copy has to show it.
-	}
-	blocks := disk.Bavail
-	if os.Geteuid() == 0 {
-		blocks = disk.Bfree
-	}
-	free := int64(blocks * uint64(disk.Bsize))
-	if free >= size {
-		return nil
-	}
-	return fmt.Errorf("store the job's program of %s in %s, which has %s free: %w",
-		memory.Format(size), store.Dir(), memory.Format(free), syscall.ENOSPC)
 }
 
 func (s *sqlService) answer(ctx context.Context, q sqljob.Question) (*sqljob.Answer, error) {
