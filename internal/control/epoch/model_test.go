@@ -371,9 +371,11 @@ func (s *source) run() {
 
 func (s *source) readLog(w *world) {
 	for log := w.logs[s.database]; s.position < len(log) && (s.position == 0 || w.random.IntN(4) > 0); s.position++ {
-		if lag := s.table.logLag; lag > 0 && s.position > 0 && w.now.Sub(log[s.position].committed) < lag {
+		lag := s.table.logLag
+		if lag > 0 && s.position > 0 && w.now.Sub(log[s.position].committed) < lag {
 			return
-		} else if !log[s.position].writes[s.index] {
+		}
+		if !log[s.position].writes[s.index] {
 			continue
 		}
 		until, hold := s.boundary.Before(w.now, log[s.position].committed, s.stamp)
