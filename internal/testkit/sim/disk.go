@@ -292,7 +292,11 @@ func (d *Disk) CheckLeft(ctx context.Context, kept, may []string, lost bool) err
 				}
 			}
 		}
-		used[strings.TrimPrefix(k, d.scope+"/")+"/"+checkpoint.MetadataName] = true
+		folder := strings.TrimPrefix(k, d.scope+"/")
+		used[folder+"/"+checkpoint.MetadataName] = true
+		// A retained checkpoint that was not final names the one before it.
+		fallback, err := checkpoint.ReadFallback(ctx, d.plain, k)
+		used[folder+"/_fallback"], errs = fallback.Path != "", append(errs, err)
 	}
 	names, err := d.names(ctx)
 	errs = append(errs, err)
