@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/user"
@@ -249,26 +248,9 @@ func planPeers(c *conf.Config, plan []LocalJobManager) ([]conf.Peer, error) {
 			return fail(core.Invalid, err)
 		}
 	}
-	n := len(plan)
-	ports, err := freePorts(3*n, 0) // in one call, so that they differ
+	peers, err := newPeers(c, plan)
 	if err != nil {
 		return nil, err
-	}
-	rest := ports[2*n:]
-	if first := conf.RestPort.Get(c); first != 0 {
-		if rest, err = freePorts(n, first); err != nil {
-			return nil, err
-		}
-	}
-	// A TaskManager that is started by hand looks there, and learns of the others.
-	if first := conf.JobManagerRPCPort.Get(c); first != 0 && !slices.Contains(rest, first) {
-		if free, err := freePorts(1, first); err == nil && free[0] == first && !slices.Contains(ports, first) {
-			ports[0] = first
-		}
-	}
-	peers := make([]conf.Peer, n)
-	for i := range plan {
-		peers[i] = conf.Peer{ID: plan[i].ID, Host: "127.0.0.1", RPC: ports[2*i], Raft: ports[2*i+1], REST: rest[i]}
 	}
 	if kept != "" {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(kept), 0o700), writePrivate(kept, []byte(conf.RaftPeers.Type.Format(peers)))); err != nil {
@@ -277,32 +259,6 @@ func planPeers(c *conf.Config, plan []LocalJobManager) ([]conf.Peer, error) {
 	}
 	return peers, nil
 }
-
-// freePorts finds n free loopback ports, starting at first, or at a random port if first is 0. The random ports are
-// below the ephemeral range, so that the OS does not assign them to connections while a crashed JobManager is down.
-func freePorts(n, first int) ([]int, error) {
-	if first == 0 {
-		first = anyFirst + rand.IntN(anyRange)
-	}
-	ports := conf.Ports{{From: first, To: min(first+portRange, 65535)}}
-	var all []int
-	for range n {
-		l, err := listen("127.0.0.1", ports, conf.RestPort.Key)
-		if err != nil {
-			return nil, err
-		}
-		defer func() { _ = l.Close() }() // held until all are found, so that they differ
-		all = append(all, l.Addr().(*net.TCPAddr).Port)
-	}
-	return all, nil
-}
-
-const (
-	// portRange is how far from the configured port the REST port of another JobManager may be.
-	portRange = 99
-	// anyFirst and anyRange bound the random ports. They also stay below nettyconnector.sinkserver.port.range.
-	anyFirst, anyRange = 22_000, 6_000
-)
 
 // startJobManagers starts the JobManagers of plan concurrently and returns when they are up.
 func (l *Local) startJobManagers(ctx context.Context, o LocalOptions, plan []LocalJobManager) error {

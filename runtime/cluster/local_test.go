@@ -115,6 +115,39 @@ func TestRestartedJobManagersKeepTheirAddresses(t *testing.T) {
 	}
 }
 
+func freePorts(n, first int) ([]int, error) {
+	var held heldPorts
+	defer held.release()
+	return held.take(n, first, "port")
+}
+
+// All three settings name one port, so the JobManagers must also keep out of each other's way.
+func TestLocalJobManagersUseTheConfiguredPorts(t *testing.T) {
+	free, err := freePorts(1, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := free[0]
+	var settings []string
+	for _, key := range []string{conf.RestPort.Key, conf.RaftPort.Key, conf.JobManagerRPCPort.Key} {
+		settings = append(settings, key+"="+strconv.Itoa(first))
+	}
+	peers, err := newPeers(load(t, settings...), make([]LocalJobManager, 3))
+	if err != nil {
+		t.Fatal(err)
+	}
+	used := map[int]bool{}
+	for _, peer := range peers {
+		if min(peer.REST, peer.Raft) < first || max(peer.REST, peer.Raft) > first+portRange {
+			t.Errorf("%+v is not at or shortly after port %d", peer, first)
+		}
+		used[peer.REST], used[peer.Raft], used[peer.RPC] = true, true, true
+	}
+	if len(used) != 9 {
+		t.Errorf("a port is used twice: %+v", peers)
+	}
+}
+
 // The chosen ports are outside the ephemeral range, so they are still free when a crashed JobManager restarts.
 func TestFreePortsAvoidEphemeralRange(t *testing.T) {
 	ports, err := freePorts(9, 0)
