@@ -42,7 +42,9 @@ func Distinct[T any](env *stream.Env, name string, id func(T) string, remember t
 	node.Name = "Distinct" // Unlike a name that the program gives, this leaves the UID as its label.
 	in.Timestamps = sync.OnceValue(node.TimestampFunctions)
 	// More subtasks would change the order of the records in a call.
-	return records.Parallelism(1).UID("input:" + name + ":ids")
+	records.Parallelism(1).UID("input:" + name + ":ids")
+	node.IDsOfInput = name
+	return records
 }
 
 func add[T any](env *stream.Env, in *service.Input[T]) *stream.Stream[T] {

@@ -34,6 +34,12 @@ func TestInputKeepsTheUIDByWhichCheckpointsKnowIt(t *testing.T) {
 		stream.ForEach(input.From[order](env, "orders").UID("mine"), func(order) error { return nil })
 	})
 	wantText(t, g.wait(), `input "orders" already has the UID "input:orders"`)
+
+	g = launch(t, t.TempDir(), func(env *stream.Env) {
+		orders := input.Distinct(env, "orders", order.id, time.Hour)
+		stream.ForEach(orders.UID("mine"), func(order) error { return nil })
+	})
+	wantText(t, g.wait(), `input "orders" already has the UID "input:orders:ids"`)
 }
 
 func TestHandlerOfAnOutdatedClientAsksForNoRetry(t *testing.T) {

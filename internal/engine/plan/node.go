@@ -31,6 +31,8 @@ type Node struct {
 	Unordered bool
 	// OperatorStates are those that its process function declares.
 	OperatorStates []operatorstate.OperatorState
+	// IDsOfInput names the input whose repeated records the operator drops. It is empty for all other operators.
+	IDsOfInput string
 
 	keyAtATime, emitsPerKey, wholeInput bool // see operators.Spec
 	single                              bool // see Stream.Single
@@ -191,9 +193,10 @@ func (n *Node) SetUID(uid string) {
 		n.plan.Fault("UID: %v", err)
 		return
 	}
-	if n.InputName != "" && n.UID != uid {
-		n.plan.Fault("UID %q: input %q already has the UID %q, which tells that a checkpoint has its records; "+
-			"remove this call of UID", uid, n.InputName, n.UID)
+	input := cmp.Or(n.InputName, n.IDsOfInput)
+	if input != "" && n.UID != uid {
+		n.plan.Fault("UID %q: input %q already has the UID %q, by which checkpoints know it; "+
+			"remove this call of UID", uid, input, n.UID)
 		return
 	}
 	if n.source != nil && n.source.Strategy != nil && n.UID != "" && n.UID != uid {
