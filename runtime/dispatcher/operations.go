@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/rpc"
@@ -28,6 +30,8 @@ const (
 	maxOperations = 1000
 	// The delay between two polls for an operation's outcome doubles from pollMin to pollMax.
 	pollMin, pollMax = 20 * time.Millisecond, 500 * time.Millisecond
+	// storePatience is how long the answer with an outcome waits for the registry.
+	storePatience = 3 * time.Second
 )
 
 // outcomeFunc returns an operation's current state. A NotFound error means that the JobMaster running it was lost.
@@ -109,16 +113,36 @@ func (d *Dispatcher) trackOutcome(key *pb.RegistryKey, subject string, outcome o
 				}
 				return struct{}{}, nil // the next leader continues it
 			}
-			if f := o.GetFailure(); f != nil {
-				f.Message, f.Stack = truncateFailure(f.GetMessage()), truncateFailure(f.GetStack())
-			}
-			return struct{}{}, d.register(ctx, key, &pb.RegisteredOperation{Subject: subject, Outcome: o})
+			return struct{}{}, d.storeOutcome(ctx, key, subject, o)
 		}
 	}, func(_ struct{}, err error) {
 		if err != nil && core.KindOf(err) != core.Fenced {
 			d.log.Warn("what became of an operation was not stored", "operation", key.GetName(), "error", err)
 		}
 	})
+}
+
+func (d *Dispatcher) storeOutcome(
+	ctx context.Context, key *pb.RegistryKey, subject string, o *pb.RequestCheckpointOperationResponse,
+) error {
+	o = proto.CloneOf(o) // a client gets the whole failure
+	if f := o.GetFailure(); f != nil {
+		f.Message, f.Stack = truncateFailure(f.GetMessage()), truncateFailure(f.GetStack())
+	}
+	return d.register(ctx, key, &pb.RegisteredOperation{Subject: subject, Outcome: o})
+}
+
+// storeBeforeAnswer stores an outcome that a client is about to learn, so that the next leader does not report it as
+// lost. The outcome is true even if that fails, so the client still gets it, and trackOutcome goes on trying.
+func (d *Dispatcher) storeBeforeAnswer(
+	ctx context.Context, key *pb.RegistryKey, o *pb.RequestCheckpointOperationResponse,
+) {
+	ctx, cancel := context.WithTimeout(ctx, storePatience)
+	defer cancel()
+	stored, err := d.registered(ctx, key)
+	if err == nil && stored != nil && !stored.GetOutcome().GetDone() {
+		_ = d.storeOutcome(ctx, key, stored.GetSubject(), o)
+	}
 }
 
 func lostOperation(id string, now time.Time) *pb.RequestCheckpointOperationResponse {
@@ -153,6 +177,9 @@ func (d *Dispatcher) RequestCheckpointOperation(ctx context.Context, in *pb.Requ
 	var unknown error = core.E("request operation", core.NotFound, in.GetTriggerId(), errors.New("the trigger id is unknown or has expired"))
 	if len(in.GetJobId()) > 0 {
 		out, err := d.operationOfJob(ctx, in.GetJobId(), in.GetTriggerId())
+		if out.GetDone() {
+			d.storeBeforeAnswer(ctx, operationKey(in.GetJobId(), in.GetTriggerId()), out)
+		}
 		if err == nil || core.KindOf(err) == core.Invalid {
 			return out, err
 		}
