@@ -117,6 +117,10 @@ func (d *Dispatcher) operationOfJob(ctx context.Context, job []byte, trigger str
 	if o, err = v.master.CheckpointOperation(ctx, trigger); err != nil {
 		return nil, err
 	}
+	if checkpoint.Kind(o.Kind).Stops() && o.Failure == nil {
+		// Until the job's end is stored, the next leader would resume the job. The archive reports the success.
+		o.Done, o.Location = false, ""
+	}
 	return operationToProto(o), nil
 }
 

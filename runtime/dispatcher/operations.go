@@ -31,7 +31,7 @@ const (
 	// The delay between two polls for an operation's outcome doubles from pollMin to pollMax.
 	pollMin, pollMax = 20 * time.Millisecond, 500 * time.Millisecond
 	// storePatience is how long the answer with an outcome waits for the registry.
-	storePatience = 3 * time.Second
+	storePatience = 2 * time.Second
 )
 
 // outcomeFunc returns an operation's current state. A NotFound error means that the JobMaster running it was lost.
@@ -106,8 +106,10 @@ func (d *Dispatcher) trackOutcome(key *pb.RegistryKey, subject string, outcome o
 		for {
 			o, err := outcome(ctx)
 			if core.KindOf(err) == core.NotFound && err != nil {
-				o = lostOperation(key.GetName(), d.now())
-			} else if err != nil || !o.GetDone() {
+				// A client may have learned the outcome before the JobMaster was replaced.
+				return struct{}{}, d.storeIfPending(ctx, key, lostOperation(key.GetName(), d.now()))
+			}
+			if err != nil || !o.GetDone() {
 				if backoff.Wait(ctx) == nil {
 					continue
 				}
@@ -124,12 +126,32 @@ func (d *Dispatcher) trackOutcome(key *pb.RegistryKey, subject string, outcome o
 
 func (d *Dispatcher) storeOutcome(
 	ctx context.Context, key *pb.RegistryKey, subject string, o *pb.RequestCheckpointOperationResponse,
+	checks ...*pb.RegistryCheck,
 ) error {
 	o = proto.CloneOf(o) // a client gets the whole failure
 	if f := o.GetFailure(); f != nil {
 		f.Message, f.Stack = truncateFailure(f.GetMessage()), truncateFailure(f.GetStack())
 	}
-	return d.register(ctx, key, &pb.RegisteredOperation{Subject: subject, Outcome: o})
+	return d.register(ctx, key, &pb.RegisteredOperation{Subject: subject, Outcome: o}, checks...)
+}
+
+// storeIfPending stores an outcome, unless the operation is unknown or already has one.
+func (d *Dispatcher) storeIfPending(
+	ctx context.Context, key *pb.RegistryKey, o *pb.RequestCheckpointOperationResponse,
+) error {
+	entries, err := d.ledger.read(ctx, &pb.ReadEntriesRequest{Kind: key.GetKind(), Name: key.GetName()})
+	if err != nil || len(entries) == 0 {
+		return err
+	}
+	stored := &pb.RegisteredOperation{}
+	if err := registry.Decode(entries[0], stored); err != nil || stored.GetOutcome().GetDone() {
+		return err
+	}
+	err = d.storeOutcome(ctx, key, stored.GetSubject(), o, registry.Unchanged(key, entries[0].GetRevision()))
+	if core.KindOf(err) == core.Conflict {
+		return nil
+	}
+	return err
 }
 
 // storeBeforeAnswer stores an outcome that a client is about to learn, so that the next leader does not report it as
@@ -139,10 +161,7 @@ func (d *Dispatcher) storeBeforeAnswer(
 ) {
 	ctx, cancel := context.WithTimeout(ctx, storePatience)
 	defer cancel()
-	stored, err := d.registered(ctx, key)
-	if err == nil && stored != nil && !stored.GetOutcome().GetDone() {
-		_ = d.storeOutcome(ctx, key, stored.GetSubject(), o)
-	}
+	_ = d.storeIfPending(ctx, key, o)
 }
 
 func lostOperation(id string, now time.Time) *pb.RequestCheckpointOperationResponse {
