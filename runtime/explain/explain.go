@@ -167,7 +167,7 @@ func Explain(f *Facts) Finding { return Findings(f)[0] }
 
 // Findings returns at least one finding, the most important first.
 func Findings(f *Facts) []Finding {
-	return withScheduling(f, withOutages(f, withoutGuesses(f, findings(f))))
+	return withScheduling(f, withRecovery(f, withOutages(f, withoutGuesses(f, findings(f)))))
 }
 
 func findings(f *Facts) []Finding {
@@ -249,8 +249,12 @@ func (f *Facts) keepsFailing() bool {
 	if (f.Unchanged || f.input().at == 0) && f.FailedAt-f.FailedBefore < 2*time.Minute.Milliseconds() {
 		commits = false
 	}
-	repeats := f.Restarts > 2 || f.FailedBefore > 0 && f.FailedAt-f.FailedBefore < time.Minute.Milliseconds()
+	repeats := f.Restarts > 2 || f.failedTwiceInAMinute()
 	return repeats && f.Now-f.FailedAt < time.Minute.Milliseconds() && !commits
+}
+
+func (f *Facts) failedTwiceInAMinute() bool {
+	return f.FailedBefore > 0 && f.FailedAt-f.FailedBefore < time.Minute.Milliseconds()
 }
 
 // starting explains a job that has its slots while some of its subtasks read their state, or wait for others that do.

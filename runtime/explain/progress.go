@@ -277,8 +277,18 @@ func noCheckpoint(f *Facts) (Finding, bool) {
 			"No checkpoint has completed %s, so exactly-once sinks commit nothing. The cause is unknown.", f.since(last))}, true
 }
 
-// healthy returns the finding for a healthy job, which lists the evidence of progress.
-func healthy(f *Facts) Finding {
+// withRecovery does not call a job healthy right after a series of failures. Its results may still be late, which the
+// metrics do not show if its sources report no lag.
+func withRecovery(f *Facts, all []Finding) []Finding {
+	if all[0].Cause != None || !f.failedTwiceInAMinute() || f.ago(f.FailedAt) >= overdue {
+		return all
+	}
+	return []Finding{{Cause: Starting, Vertex: -1, Subtask: -1, Metric: "numRestarts", Value: float64(f.Restarts),
+		Since: f.started(), Sentence: "The job runs again after repeated failures, and may still be catching up: " +
+			evidenceOfProgress(f) + "." + lastFailure(f)}}
+}
+
+func evidenceOfProgress(f *Facts) string {
 	evidence := []string{"its sources have finished"}
 	flowing := func(w flow, rate, last string) string {
 		if w.rate > 0 {
@@ -304,7 +314,12 @@ func healthy(f *Facts) Finding {
 	if f.Unchanged {
 		evidence = append(evidence, "nothing has changed since")
 	}
-	sentence := "Nothing holds the job back: " + strings.Join(evidence, ", ") + "."
+	return strings.Join(evidence, ", ")
+}
+
+// healthy returns the finding for a healthy job, which lists the evidence of progress.
+func healthy(f *Facts) Finding {
+	sentence := "Nothing holds the job back: " + evidenceOfProgress(f) + "."
 	var dropped, letters, behind float64
 	for _, v := range f.Vertices {
 		for _, op := range v.Operators {
