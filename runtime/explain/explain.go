@@ -249,12 +249,8 @@ func (f *Facts) keepsFailing() bool {
 	if (f.Unchanged || f.input().at == 0) && f.FailedAt-f.FailedBefore < 2*time.Minute.Milliseconds() {
 		commits = false
 	}
-	repeats := f.Restarts > 2 || f.failedTwiceInAMinute()
+	repeats := f.Restarts > 2 || f.FailedBefore > 0 && f.FailedAt-f.FailedBefore < time.Minute.Milliseconds()
 	return repeats && f.Now-f.FailedAt < time.Minute.Milliseconds() && !commits
-}
-
-func (f *Facts) failedTwiceInAMinute() bool {
-	return f.FailedBefore > 0 && f.FailedAt-f.FailedBefore < time.Minute.Milliseconds()
 }
 
 // starting explains a job that has its slots while some of its subtasks read their state, or wait for others that do.

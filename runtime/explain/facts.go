@@ -17,7 +17,9 @@ type Facts struct {
 	FailedAt     int64
 	FailedBefore int64 // when the failure before it happened, if that had the same message; otherwise 0
 	Restarts     int
-	Vertices     []Vertex // upstream before downstream
+	// PreviousFailureAt is when the failure before the latest happened, whatever its message; 0 if there was none.
+	PreviousFailureAt int64
+	Vertices          []Vertex // upstream before downstream
 
 	Checkpoint *Checkpoint // the latest completed or failed checkpoint; nil if none
 	Pending    *Checkpoint // the oldest checkpoint in progress; nil if none

@@ -280,7 +280,8 @@ func noCheckpoint(f *Facts) (Finding, bool) {
 // withRecovery does not call a job healthy right after a series of failures. Its results may still be late, which the
 // metrics do not show if its sources report no lag.
 func withRecovery(f *Facts, all []Finding) []Finding {
-	if all[0].Cause != None || !f.failedTwiceInAMinute() || f.ago(f.FailedAt) >= overdue {
+	series := f.PreviousFailureAt > 0 && f.FailedAt-f.PreviousFailureAt < time.Minute.Milliseconds()
+	if all[0].Cause != None || !series || f.ago(f.FailedAt) >= overdue {
 		return all
 	}
 	return []Finding{{Cause: Starting, Vertex: -1, Subtask: -1, Metric: "numRestarts", Value: float64(f.Restarts),

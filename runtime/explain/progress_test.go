@@ -67,11 +67,11 @@ func TestNoProgress(t *testing.T) {
 			f.Restarts, f.FailedAt, f.Checkpoint = 5, now-5000, &Checkpoint{ID: 7, Trigger: now - 3000, Duration: 100}
 		}, None, -1, "checkpoint 7 completed"},
 		"a commit right after a series of failures": {func(f *Facts) {
-			f.Failure, f.FailedAt, f.FailedBefore = "input/output error", now-10_000, now-22_000
+			f.Failure, f.FailedAt, f.PreviousFailureAt = "input/output error", now-10_000, now-22_000
 			f.Checkpoint = &Checkpoint{ID: 7, Trigger: now - 3000, Duration: 1000}
 		}, Starting, -1, "checkpoint 7 completed 2s ago. It last failed 10s ago: input/output error."},
 		"a commit long after a series of failures": {func(f *Facts) {
-			f.Failure, f.FailedAt, f.FailedBefore = "input/output error", now-30_000, now-42_000
+			f.Failure, f.FailedAt, f.PreviousFailureAt = "input/output error", now-30_000, now-42_000
 			f.Checkpoint = &Checkpoint{ID: 7, Trigger: now - 3000, Duration: 1000}
 		}, None, -1, "Nothing holds"},
 		"only an idle checkpoint since a repeated failure": {func(f *Facts) {

@@ -26,8 +26,11 @@ func (m *Monitor) Facts(ctx context.Context, j *scheduler.ArchivedJob) *explain.
 	if j.Failure != nil {
 		f.Failure, f.FailedAt = j.Failure.Message, j.Failure.At
 	}
-	if len(j.Exceptions) > 1 && sameFailure(j.Exceptions[0].Message, j.Exceptions[1].Message) {
-		f.FailedBefore = j.Exceptions[1].At
+	if len(j.Exceptions) > 1 {
+		f.PreviousFailureAt = j.Exceptions[1].At
+		if sameFailure(j.Exceptions[0].Message, j.Exceptions[1].Message) {
+			f.FailedBefore = f.PreviousFailureAt
+		}
 	}
 	if j.Status == core.JobRestarting { // Its checkpoints explain nothing, but it still has the state of the latest.
 		if all, err := ReadCheckpoints[core.CheckpointStatistics](ctx, m.cfg.Dispatcher, j.ID, 0); err == nil {
