@@ -286,7 +286,7 @@ func withRecovery(f *Facts, all []Finding) []Finding {
 	}
 	return []Finding{{Cause: Starting, Vertex: -1, Subtask: -1, Metric: "numRestarts", Value: float64(f.Restarts),
 		Since: f.started(), Sentence: "The job runs again after repeated failures, and may still be catching up: " +
-			evidenceOfProgress(f) + "." + lastFailure(f)}}
+			evidenceOfProgress(f) + "." + lastFailure(f) + lagAndDrops(f)}}
 }
 
 func evidenceOfProgress(f *Facts) string {
@@ -320,7 +320,13 @@ func evidenceOfProgress(f *Facts) string {
 
 // healthy returns the finding for a healthy job, which lists the evidence of progress.
 func healthy(f *Facts) Finding {
-	sentence := "Nothing holds the job back: " + evidenceOfProgress(f) + "."
+	return Finding{Cause: None, Vertex: -1, Subtask: -1,
+		Sentence: "Nothing holds the job back: " + evidenceOfProgress(f) + "." + lagAndDrops(f)}
+}
+
+// lagAndDrops returns the sentences that count the records which a job is behind or has left out, if there are any.
+func lagAndDrops(f *Facts) string {
+	var sentence string
 	var dropped, letters, behind float64
 	for _, v := range f.Vertices {
 		for _, op := range v.Operators {
@@ -340,7 +346,7 @@ func healthy(f *Facts) Finding {
 	if letters > 0 {
 		sentence += fmt.Sprintf(" Dead letters so far: %.0f.", letters)
 	}
-	return Finding{Cause: None, Vertex: -1, Subtask: -1, Sentence: sentence}
+	return sentence
 }
 
 func records(n float64) string { return plural.Of(int(n), "record") }

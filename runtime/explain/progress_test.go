@@ -70,6 +70,11 @@ func TestNoProgress(t *testing.T) {
 			f.Failure, f.FailedAt, f.PreviousFailureAt = "input/output error", now-10_000, now-22_000
 			f.Checkpoint = &Checkpoint{ID: 7, Trigger: now - 3000, Duration: 1000}
 		}, Starting, -1, "checkpoint 7 completed 2s ago. It last failed 10s ago: input/output error."},
+		"dead letters right after a series of failures": {func(f *Facts) {
+			f.Failure, f.FailedAt, f.PreviousFailureAt = "input/output error", now-10_000, now-22_000
+			f.Checkpoint = &Checkpoint{ID: 7, Trigger: now - 3000, Duration: 1000}
+			f.Vertices[1].Operators[0].DeadLetters = 3000
+		}, Starting, -1, "input/output error. Dead letters so far: 3000."},
 		"a commit long after a series of failures": {func(f *Facts) {
 			f.Failure, f.FailedAt, f.PreviousFailureAt = "input/output error", now-30_000, now-42_000
 			f.Checkpoint = &Checkpoint{ID: 7, Trigger: now - 3000, Duration: 1000}
