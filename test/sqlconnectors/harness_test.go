@@ -115,8 +115,19 @@ func newDatabase(t *testing.T, schema string, clauses ...string) database {
 	needPostgres(t)
 	db := database{t, fmt.Sprint("test_", databases.Add(1))}
 	database{t, "postgres"}.query("CREATE DATABASE " + db.name + " " + strings.Join(clauses, " "))
+	t.Cleanup(db.dropSlots)
 	db.query("ALTER DATABASE " + db.name + " SET TimeZone = 'Asia/Shanghai';" + schema)
 	return db
+}
+
+// dropSlots frees the database's replication slots, because all tests together create more than the server allows. A
+// slot stays in use until the server has noticed that its job has ended.
+func (db database) dropSlots() {
+	database{db.t, "postgres"}.query(`DO $$ BEGIN LOOP BEGIN
+			PERFORM pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = '` + db.name + `';
+			RETURN;
+		EXCEPTION WHEN object_in_use OR undefined_object THEN PERFORM pg_sleep(0.05);
+		END; END LOOP; END $$`)
 }
 
 // query returns the rows of the last statement, with | between the values.
