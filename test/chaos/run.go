@@ -43,22 +43,23 @@ type run struct {
 	played history.Steps
 
 	// These belong to the operator's goroutine.
-	programs string // folder of the operator's flink-go and job
-	jobs     []*job
-	removed  []*job
-	tables   []*table
-	names    map[string]bool // of all jobs and tables so far
-	checked  bool            // no operation has ended since the last check
-	records  int             // that were compared with the model
-	repeated int             // operations whose first try failed
-	score    score
-	usage    usage
+	programs  string // folder of the operator's flink-go and job
+	jobs      []*job
+	removed   []*job
+	tables    []*table
+	names     map[string]bool // of all jobs and tables so far
+	checked   bool            // no operation has ended since the last check
+	records   int             // that were compared with the model
+	repeated  int             // operations whose first try failed
+	score     score
+	usage     usage
+	firstSeen firstSeen
 }
 
 func play(o options, dir string) result {
 	r := &run{
 		options: o, dir: dir, programs: cmp.Or(o.OldBin, o.Bin),
-		names: map[string]bool{}, score: score{}, usage: usage{},
+		names: map[string]bool{}, score: score{}, usage: usage{}, firstSeen: firstSeen{},
 	}
 	r.ctx, r.fail = context.WithCancelCause(context.Background())
 	err := r.playRounds()
@@ -83,6 +84,11 @@ func (r *run) playRounds() error {
 	}
 	if err := r.startCluster(); err != nil {
 		return err
+	}
+	if r.Mode == "soak" {
+		if err := r.fillRegistry(); err != nil {
+			return err
+		}
 	}
 	go r.feed()
 	for steps := range g.rounds {

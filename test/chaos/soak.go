@@ -20,7 +20,7 @@ const levelCheck = "level"
 
 // noise is by how much a measure may rise in a quarter of a soak, by its unit.
 var noise = map[string]int64{
-	"KiB of memory": 2048, "open files": 2, "sockets": 2, "goroutines": 4, "KiB": 512, "entries": 8,
+	"KiB of memory": 2048, "open files": 2, "sockets": 2, "goroutines": 4, "KiB": 512, "entries": 8, "old entries": 4,
 }
 
 type measure struct{ of, unit string }
@@ -55,13 +55,7 @@ func (r *run) measureUsage() error {
 			return fmt.Errorf("measure %s: %w", n, err)
 		}
 	}
-	return r.await("operation", func() error {
-		out, err := r.query("registry", "ls")
-		if err == nil {
-			r.usage.add("registry", "entries", int64(strings.Count(out, "\n")))
-		}
-		return err
-	})
+	return r.await("operation", r.measureRegistry)
 }
 
 // REST would give the metrics of the leader for each JobManager.
