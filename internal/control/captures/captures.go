@@ -139,7 +139,8 @@ func (w *walker) object(at []cursor, route string, depth int) {
 			pointers = append(pointers, i)
 		case slices.Contains(isPointer, true):
 		case slices.ContainsFunc(at, func(c cursor) bool { return c.maybeUnused(i) }):
-			// Stale bytes are often small numbers, which two processes could have in another order by chance.
+			// Stale bytes are often small numbers, which two processes could have in another order by chance. Package
+			// jobbinary starts a client so that freed objects leave only a constant. With zero, that makes two values.
 			if distinct := slices.Compact(slices.Sorted(slices.Values(values))); len(distinct) >= max(len(at), 3) {
 				w.record(at, fmt.Sprint(route, "/", i), func(s int) []byte { return encode(values[s]) })
 			}

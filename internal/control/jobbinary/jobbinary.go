@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"os/exec"
 	"slices"
+	"strings"
 
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/sys/fileaccess"
@@ -79,5 +80,29 @@ func (l Launch) Command(ctx context.Context) *exec.Cmd {
 		cmd.Args[0] = l.Name
 	}
 	cmd.Env = append([]string{}, slices.Concat(l.Environ, l.Role)...) // nil would inherit this process's
+	role := lookup(l.Role, EnvRole)
+	if role == "plan" || role == "submit" {
+		cmd.Env = overwriteFreed(cmd.Env)
+	}
 	return cmd
+}
+
+// overwriteFreed makes Go's garbage collector fill what it frees with a constant. A client compares its heap with those
+// of its workers in package captures, where old values in the padding of an object would look like captured ones.
+func overwriteFreed(environ []string) []string {
+	if slices.Contains(strings.Split(lookup(environ, EnvForward), ","), "GODEBUG") {
+		return environ // The workers would get the setting too, and it would slow them down.
+	}
+	return append(environ, strings.TrimSuffix("GODEBUG=clobberfree=1,"+lookup(environ, "GODEBUG"), ","))
+}
+
+// lookup returns the value that a process with this environment has for a variable.
+func lookup(environ []string, name string) string {
+	for _, entry := range slices.Backward(environ) {
+		value, found := strings.CutPrefix(entry, name+"=")
+		if found {
+			return value
+		}
+	}
+	return ""
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/flink-go/flink-go/core"
 )
 
 func TestReadPlan(t *testing.T) {
@@ -26,6 +28,26 @@ func TestReadPlan(t *testing.T) {
 	_, err := ReadPlan(t.Context(), Launch{Path: t.TempDir()}.Command(t.Context()), PlanOptions{})
 	if _, ok := errors.AsType[*StartError](err); !ok {
 		t.Errorf("a directory as the binary: %v", err)
+	}
+}
+
+func TestOnlyClientsOverwriteFreedMemory(t *testing.T) {
+	for _, c := range []struct {
+		role    Role
+		environ []string
+		want    string
+	}{
+		{Plan(), nil, "clobberfree=1"},
+		{Submit("localhost:1", core.JobID{}, true), []string{"GODEBUG=netdns=go"}, "clobberfree=1,netdns=go"},
+		{Plan(), []string{"GODEBUG=netdns=go", EnvForward + "=TZ,GODEBUG"}, "netdns=go"},
+		{Worker(), []string{"GODEBUG=netdns=go"}, "netdns=go"},
+		{nil, nil, ""},
+	} {
+		launch := Launch{Path: "/bin/sh", Args: []string{"-c", `printf %s "$GODEBUG"`}, Environ: c.environ, Role: c.role}
+		got, err := launch.Command(t.Context()).Output()
+		if err != nil || string(got) != c.want {
+			t.Errorf("%q with %q: GODEBUG is %q (%v), want %q", c.role, c.environ, got, err, c.want)
+		}
 	}
 }
 
