@@ -17,6 +17,7 @@ import (
 	"github.com/flink-go/flink-go/internal/control/epoch"
 	"github.com/flink-go/flink-go/internal/control/jobstart"
 	"github.com/flink-go/flink-go/internal/engine/flowcontrol"
+	"github.com/flink-go/flink-go/internal/engine/masking"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
@@ -74,6 +75,7 @@ func newCheckpoints(m *JobMaster) (*checkpoints, error) {
 	}
 	c.m, c.checkpointLegacy, c.refilled = m, m.stock, m.seat.Replaced.Location
 	job := m.cfg.Job
+	c.inputPointers.warnings.Mask = func() *masking.Masker { return masking.New(job, nil) }
 	c.marksFinal = m.cfg.Resumes && slices.ContainsFunc(job.Vertices, hasProvisionalSource)
 	for i := range job.Vertices {
 		c.vertices[job.Vertices[i].ID] = i

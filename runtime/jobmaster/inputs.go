@@ -8,7 +8,10 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/internal/control/jobfolder"
 	"github.com/flink-go/flink-go/internal/control/resume"
+	"github.com/flink-go/flink-go/internal/engine/drops"
+	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/rpc"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
@@ -16,9 +19,14 @@ import (
 // advancePause is the least time between two updates of the pointers, which cost about as much as a checkpoint's files.
 const advancePause = 200 * time.Millisecond
 
+// releaseTries is how often a start looks for the mark of its predecessor, which is deleted just after that has ended.
+const releaseTries = 5
+
 // inputPointers is what this JobMaster has recorded for the job's pushed inputs. Writes of metadata share it.
 type inputPointers struct {
-	claimed atomic.Bool // it has recorded a snapshot
+	claimed  atomic.Bool // it has recorded a snapshot
+	unnoted  sync.Once
+	warnings drops.Journal
 
 	sync.Mutex
 	latest int64
@@ -35,12 +43,38 @@ type outdatedStartError struct{ error }
 // inputs reports false if the job can acknowledge no records.
 func (c *checkpoints) inputs() (resume.Inputs, bool) {
 	job := c.m.cfg.Job
-	return resume.Inputs{Storage: c.storage, Root: c.settings.Directory, Job: job},
+	return resume.Inputs{Storage: c.storage, Root: c.settings.Directory, Job: job, Unnoted: c.warnOfNote},
 		c.folder != "" && job.RefillOf == core.JobID{} && len(resume.InputsOf(job)) > 0
+}
+
+// warnOfInputs adds to the warnings of the job, in the name of its first input. It runs on any goroutine.
+func (c *checkpoints) warnOfInputs(message string, cause error) {
+	uid := "input:" + resume.InputsOf(c.m.cfg.Job)[0]
+	c.inputPointers.warnings.Logger(c.m.log, uid, uid).Warn(message, keyCause, cause)
+}
+
+func (c *checkpoints) warnOfNote(cause error) {
+	c.inputPointers.unnoted.Do(func() {
+		c.warnOfInputs("a later start would not notice a missing mount of the checkpoint directory: set "+
+			"XDG_STATE_HOME to a writable directory on another disk, for the JobManager or the embedded job", cause)
+	})
 }
 
 func howToContinue(_, url string) string {
 	return fmt.Sprintf("Continue with: flink-go run -s %s <program> [arguments]", url)
+}
+
+// checkDirectory refuses a new job if the checkpoint directory with its inputs' records is out of sight.
+func (c *checkpoints) checkDirectory(context.Context, *startState) error {
+	inputs, ok := c.inputs()
+	if !ok || c.plan.HasRun {
+		return nil
+	}
+	root, err := c.storage.Clean(inputs.Root)
+	if err != nil {
+		return err
+	}
+	return resume.CheckDirectory(root)
 }
 
 // checkInputs refuses a new job that would leave acknowledged records behind.
@@ -53,7 +87,42 @@ func (c *checkpoints) checkInputs(ctx context.Context, found *startState) error 
 	if c.plan.HasRun {
 		return nil
 	}
-	return retryStorage(ctx, c.startRetryPolicy(), func() error { return inputs.Check(ctx, found.meta, howToContinue) })
+	return retryStorage(ctx, c.startRetryPolicy(), func() error {
+		if err := inputs.Check(ctx, found.meta, howToContinue); err != nil {
+			return err
+		}
+		folder, err := inputs.Predecessor(ctx, found.meta)
+		if folder == "" {
+			return err
+		}
+		return c.awaitRelease(ctx, folder)
+	})
+}
+
+// awaitRelease refuses, with an error of kind Invalid, to continue the job in a folder while that may still run. Both
+// jobs would acknowledge records, and the next start could continue only one of them.
+func (c *checkpoints) awaitRelease(ctx context.Context, location string) error {
+	folder, err := c.storage.Open(ctx, location)
+	if err != nil {
+		return err
+	}
+	for range releaseTries {
+		var other owner
+		other, err = readOwner(ctx, folder)
+		if core.KindOf(err) == core.NotFound || err == nil && c.self.outlives(other) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		err = core.E("", core.Invalid, "", fmt.Errorf("the job that has served the input last may still run, in "+
+			"process %d on host %q: stop it, and continue from its last snapshot. A copy of it needs its own "+
+			"execution.checkpointing.dir. If that process is gone, delete the file %s",
+			other.PID, other.Host, jobfolder.Shown(folder.FileURL(ownerName))))
+		if retry.Sleep(ctx, storagePause) != nil {
+			break
+		}
+	}
+	return err
 }
 
 // checkClaim refuses a new job that would drop the state of an input, and then delete its only copy.
@@ -120,7 +189,8 @@ func (c *checkpoints) advanceInputs(final int64) {
 		return struct{}{}, err
 	}, func(_ struct{}, err error) {
 		if err != nil {
-			c.m.log.Warn("the inputs point to an older checkpoint until the next one", keyCause, err)
+			c.warnOfInputs("the folder of an input in the checkpoint directory cannot be updated: repair it, or "+
+				"the next start may be refused", err)
 		}
 		c.m.ep.After(advancePause, func() {
 			p.advancing = false

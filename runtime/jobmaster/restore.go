@@ -77,7 +77,7 @@ type startState struct {
 
 // readStart does the storage operations of the plan. It runs on its own goroutine.
 func (c *checkpoints) readStart(ctx context.Context) (found startState, err error) {
-	steps := []func(context.Context, *startState) error{c.claimAtStart, c.readState}
+	steps := []func(context.Context, *startState) error{c.checkDirectory, c.claimAtStart, c.readState}
 	if c.plan.HasRun { // Its checkpoint shows that this is the job's storage, before anything is written there.
 		slices.Reverse(steps)
 	}

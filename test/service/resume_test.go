@@ -210,6 +210,42 @@ func TestServiceTellsThatItsFolderIsGone(t *testing.T) {
 	wantText(t, <-ended, "its state was not saved")
 }
 
+func TestStartWithoutTheDirectoryIsRefusedUntilItIsBack(t *testing.T) {
+	dir := t.TempDir() + "/state"
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	sell(t, dir, 1)
+	wantError(t, os.Rename(dir, dir+".away"), nil)
+	wantText(t, launch(t, dir, shop).stop(), "the checkpoint directory "+dir+" is missing")
+	wantError(t, errorOf(os.Stat(dir)), os.ErrNotExist) // Otherwise mv would put the old one into it.
+	wantError(t, os.Rename(dir+".away", dir), nil)
+	sell(t, dir, 2)
+	wantError(t, os.RemoveAll(dir), nil)
+	sell(t, dir, 1)
+}
+
+func TestJobWarnsOfWhatItCannotWriteForItsInput(t *testing.T) {
+	dir, file := t.TempDir(), t.TempDir()+"/file"
+	wantError(t, os.WriteFile(file, nil, 0o600), nil)
+	t.Setenv("XDG_STATE_HOME", file)
+	t.Setenv("TMPDIR", t.TempDir()) // A temporary directory needs no note.
+	g := start(t, dir, shop)
+	orders, _ := openShop(t, g.Client())
+	must(orders.Send(t.Context(), order{"1", "ann", 1}))
+	id := strings.Split(request(g.Dashboard(), "GET", "/jobs", ""), `"id":"`)[1][:32]
+	explain := func() string { return request(g.Dashboard(), "GET", "/jobs/"+id+"/explain", "") }
+	wantText(t, explain(), "would not notice a missing mount")
+
+	wantError(t, os.WriteFile(dir+"/_input-orders/1000000", []byte("{"), 0o600), nil)
+	must(orders.Send(t.Context(), order{"2", "ann", 1}))
+	eventually(t, "a warning", func() bool { return strings.Contains(explain(), "_input-orders, or delete it") })
+}
+
+func TestDanglingFolderOfAnInputIsExplained(t *testing.T) {
+	dir := t.TempDir()
+	wantError(t, os.Symlink(dir+"/nowhere", dir+"/_input-orders"), nil)
+	wantText(t, launch(t, dir, shop).stop(), "a link that leads nowhere")
+}
+
 func TestSavepointOfACopyIsNotTakenForTheLastOne(t *testing.T) {
 	dir, copied := t.TempDir(), t.TempDir()
 	own := sell(t, dir, 1)

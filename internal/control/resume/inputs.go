@@ -74,11 +74,17 @@ type Inputs struct {
 	Storage *storage.Registry
 	Root    string // the checkpoint directory of all jobs
 	Job     *graph.JobGraph
+	// Unnoted learns why [CheckDirectory] will not recognize the directory. It may be nil.
+	Unnoted func(error)
 }
 
 // Record points to a complete snapshot, before that acknowledges anything. It must be called for the first one of a
 // job, and for each one outside the job's folder. Calls must not overlap.
 func (in Inputs) Record(ctx context.Context, s Snapshot) error {
+	// If the mount goes in between, the disk below it must not get the directory's ID without a pointer.
+	if err := in.noteDirectory(ctx); err != nil && in.Unnoted != nil {
+		in.Unnoted(err)
+	}
 	for _, name := range InputsOf(in.Job) {
 		if err := in.write(ctx, name, in.pointerTo(s)); err != nil {
 			return err
@@ -200,6 +206,23 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 		}
 	}
 	return nil
+}
+
+// Predecessor returns the folder of the job that has taken from, if that is another job which has served one of the
+// inputs last, and which did not stop with from. It may still be running. Otherwise the result is "".
+func (in Inputs) Predecessor(ctx context.Context, from *checkpoint.Metadata) (string, error) {
+	if from == nil || checkpoint.Kind(from.GetKind()) == checkpoint.Stop {
+		return "", nil
+	}
+	for _, name := range slices.Concat(InputsOf(in.Job), inputsIn(from)) {
+		last, _, err := in.read(ctx, name)
+		if err != nil {
+			return "", err
+		} else if last != nil && last.Job != in.Job.ID && last.isReachedBy(from) {
+			return checkpoint.Below(in.Root, last.Job.String()), nil
+		}
+	}
+	return "", nil
 }
 
 // isLast reports whether from is the last snapshot, which may have been moved or copied. The job ID and the number do

@@ -55,6 +55,9 @@ type Run struct {
 // Open finds the snapshot that the named job resumes from. It fails if another process runs the job.
 func Open(ctx context.Context, r *storage.Registry, checkpointDir, name string) (*Run, error) {
 	root, err := r.Clean(checkpointDir)
+	if err == nil {
+		err = CheckDirectory(root)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +82,10 @@ func Open(ctx context.Context, r *storage.Registry, checkpointDir, name string) 
 
 // lock takes a lock on dir that ends with the process.
 func lock(dir string) (*os.File, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o700); errors.Is(err, fs.ErrExist) || errors.Is(err, syscall.ENOTDIR) {
+		return nil, fmt.Errorf("%w: a part of that path is a file, or a link that leads nowhere. Mount or restore "+
+			"what belongs there, or delete it to give that up", err)
+	} else if err != nil {
 		return nil, err
 	}
 	f, err := os.OpenFile(filepath.Join(dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)

@@ -1,0 +1,95 @@
+package resume
+
+import (
+	"errors"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/flink-go/flink-go/core"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
+)
+
+// onAnotherDisk turns the notes into the copies that they are if no link can reach the directory.
+func onAnotherDisk(notes string) error {
+	links, err := filepath.Glob(notes + "/*/*/*" + linkSuffix)
+	for _, link := range links {
+		id, readErr := os.ReadFile(link)
+		copied := link[:len(link)-len(linkSuffix)] + copySuffix
+		err = errors.Join(err, readErr, os.WriteFile(copied, id, 0o600), os.Remove(link))
+	}
+	return err
+}
+
+func TestDirectoryIsRefusedOnlyWhileItsRecordsMayBeElsewhere(t *testing.T) {
+	for seed := range uint64(40) {
+		random, notes, dir := rand.New(rand.NewPCG(seed, 0)), t.TempDir(), t.TempDir()+"/a b"
+		t.Setenv("XDG_STATE_HOME", notes)
+		must := func(errs ...error) {
+			t.Helper()
+			if err := errors.Join(errs...); err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+		}
+		l, isLinked := new(lineage), seed%2 == 0
+		l.Storage, l.Unnoted = storage.RegistryOf(t.Context()), func(err error) { must(err) }
+		root, err := l.Storage.Clean(dir)
+		must(err)
+		l.Root = root
+		refusal := func() error {
+			err := CheckDirectory(root)
+			if core.KindOf(err) != core.Invalid {
+				t.Fatalf("seed %d: a directory without the records is accepted: %v", seed, err)
+			}
+			return err
+		}
+		for range 5 {
+			must(CheckDirectory(root), l.with(core.NewJobID(), "orders").Record(t.Context(), Snapshot{ID: 1}))
+			if !isLinked {
+				must(onAnotherDisk(notes))
+			}
+			away := t.TempDir() + "/away"
+			switch random.IntN(5) {
+			case 0: // It is moved away and back.
+				must(os.Rename(dir, away))
+				_ = refusal()
+				must(os.Rename(away, dir))
+			case 1: // An empty mount point takes its place, and then another deployment's directory.
+				must(os.Rename(dir, away), os.Mkdir(dir, 0o700))
+				_ = refusal()
+				must(os.WriteFile(filepath.Join(dir, idName), []byte("other"), 0o600))
+				_ = refusal()
+				must(os.RemoveAll(dir), os.Rename(away, dir))
+			case 2: // It is restored from a copy.
+				must(os.CopyFS(away, os.DirFS(dir)), os.RemoveAll(dir), os.Rename(away, dir))
+			case 3: // It is given up as the error says.
+				must(os.Rename(dir, away))
+				must(os.Remove(regexp.MustCompile(`delete the file (\S+)`).FindStringSubmatch(refusal().Error())[1]))
+			case 4: // It is deleted, which only a link can prove.
+				must(os.RemoveAll(dir))
+				if !isLinked {
+					_ = refusal()
+					must(os.RemoveAll(notes))
+				}
+			}
+		}
+	}
+}
+
+func TestNotesOfDeletedDirectoriesDoNotPileUp(t *testing.T) {
+	notes := t.TempDir()
+	t.Setenv("XDG_STATE_HOME", notes)
+	for range 3 {
+		l, dir := new(lineage), t.TempDir()
+		l.Storage, l.Root = storage.RegistryOf(t.Context()), "file://"+dir
+		l.stop(t, l.with(core.NewJobID(), "orders"))
+		if err := os.RemoveAll(dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if left, err := filepath.Glob(notes + "/*/*/*"); err != nil || len(left) != 1 {
+		t.Errorf("want only the last note, got %v, %v", left, err)
+	}
+}

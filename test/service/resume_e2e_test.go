@@ -1,0 +1,52 @@
+//go:build e2e
+
+package service
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/flink-go/flink-go/api/job"
+	"github.com/flink-go/flink-go/api/service"
+)
+
+func TestClusterRefusesAnInputUntilItsDirectoryIsBack(t *testing.T) {
+	s, client, _ := startShop(t)
+	s.run("upgrade", "-D", "pipeline.max-parallelism=128", "leaderboard", s.example)
+	advice := regexp.MustCompile(`flink-go run (-s .*) <program>`).FindStringSubmatch(s.run("cancel", "leaderboard"))[1]
+	wantText(t, advice, "-D pipeline.max-parallelism=128")
+	dir := s.dir + "/checkpoints"
+	wantError(t, os.Rename(dir, dir+".away"), nil)
+	wantText(t, s.run("explain", "leaderboard"), "the JobManager no longer finds "+strings.Fields(advice)[1])
+	out, err := s.try("run", "-d", s.example)
+	wantText(t, err, "exit status")
+	wantText(t, out, "the checkpoint directory "+dir+" is missing")
+
+	wantError(t, os.Rename(dir+".away", dir), nil)
+	s.run(strings.Fields("run -d " + advice + " " + s.example)...)
+	orders, spent := openShop(t, client)
+	wantSpent(t, spent, "ann", 2, must(orders.Send(t.Context(), order{"2", "ann", 1})))
+}
+
+func TestClusterContinuesAnEmbeddedJobOnlyWhenThatHasEnded(t *testing.T) {
+	s := newSite(t)
+	s.startCluster("")
+	dir := s.dir + "/checkpoints"
+	g := start(t, dir, shop)
+	orders, _ := openShop(t, g.Client())
+	must(orders.Send(t.Context(), order{"1", "ann", 1}))
+	out, err := s.try("run", "-d", "-s", must(filepath.Glob(dir + "/*/chk-*"))[0], s.example)
+	wantText(t, err, "exit status")
+	wantText(t, out, "the job that has served the input last may still run")
+
+	must(orders.Send(t.Context(), order{"2", "ann", 1}))
+	wantError(t, g.stop(), job.ErrStopped)
+	s.run("run", "-d", "-s", must(filepath.Glob(dir + "/*/savepoint-*"))[0], s.example)
+	client := must(service.Connect(s.address(2), service.Options{}))
+	defer client.Close()
+	orders, spent := openShop(t, client)
+	wantSpent(t, spent, "ann", 3, must(orders.Send(t.Context(), order{"3", "ann", 1})))
+}
