@@ -131,7 +131,8 @@ func (s *Server) registeredService(ctx context.Context, name servicewire.Name) (
 	if err != nil {
 		return nil, err
 	} else if len(entries) == 0 {
-		return nil, servicewire.NotFound.Because("no job of this cluster has that name for one of its %ss", name.Kind)
+		return nil, servicewire.NotFound.Because("no job of this cluster has that name for one of its %ss: start "+
+			"the job, or use the new name if the job has renamed it", name.Kind)
 	}
 	subtasks := map[int]*servicewire.Registration{}
 	for index, value := range entries {

@@ -70,8 +70,9 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 					"gives it a uid, or allow state that is not restored (--allowNonRestoredState)", operatorName(ref))
 			case target == nil && !allowNonRestored && dropped[id.String()] && serviceOf(ref) != "":
 				lacksInput = lacksInput || strings.HasPrefix(ref.GetUid(), "input:")
-				fault("it has state of %s (uid %q), which the job does not have; use that name again, because the uid "+
-					"follows from it, or lose this part of the state with --allowNonRestoredState",
+				fault("it has state of %s (uid %q), which the job does not have; use that name again, with the same "+
+					"kind of input or view, because no other operator can take over its state. Or lose this part of "+
+					"the state with --allowNonRestoredState",
 					serviceOf(ref), ref.GetUid())
 			case target == nil && !allowNonRestored && dropped[id.String()]:
 				fault("it has state of operator %s, which the job does not have; give an operator of the job that uid, or allow state that is not restored (--allowNonRestoredState)", operatorName(ref))
