@@ -6,7 +6,6 @@ import (
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/graph"
-	"github.com/flink-go/flink-go/internal/control/history"
 	"github.com/flink-go/flink-go/runtime/explain"
 )
 
@@ -51,7 +50,7 @@ func (s *Server) explain(ctx context.Context, q *query) (any, error) {
 	if !j.Status.Terminal() {
 		out.Mirror, _ = s.askMirror(ctx, j, rest.MirrorRequest{}) // Most jobs are none.
 	}
-	out.ResumeFrom = history.ResumeFrom(j)
+	s.adviseResume(ctx, j, &out)
 	if s.autoscaler != nil && !j.Status.Terminal() {
 		out.Autoscaler = s.autoscaler.Status(j.ID)
 	}

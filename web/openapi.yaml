@@ -1417,7 +1417,7 @@ components:
       properties:
         operator: {type: string, description: Empty if the reason is plan.}
         uid: {type: string}
-        reason: {type: string, description: "Of a drop, such as late, failed or overflow; otherwise logged or plan."}
+        reason: {type: string, description: "Of a drop, such as late, failed or overflow; otherwise logged, plan or snapshot."}
         count: {type: integer, format: int64, description: Of all subtasks.}
         last: {type: integer, format: int64, description: When it was last logged.}
         text: {type: string, description: One line with the operator and the count.}
@@ -1451,6 +1451,11 @@ components:
               bytes: {type: integer, format: int64}
         warnings: {type: array, items: {$ref: "#/components/schemas/Warning"}}
         also: {type: array, description: Further findings in the same form., items: {type: object}}
+        resume-from: {type: string, description: The last checkpoint or savepoint of an ended job.}
+        resume-settings:
+          type: object
+          description: The settings of that job, with masked secrets. Only for a client that may submit jobs.
+          additionalProperties: {type: string}
         sentence: {type: string}
         vertex: {type: string, nullable: true, description: "Its id; null: it is about the whole job."}
         vertex-name: {type: string}

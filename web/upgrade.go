@@ -216,7 +216,11 @@ func (s *Server) jobProgram(ctx context.Context, q *query) (any, error) {
 			return nil, err
 		}
 	}
-	p := &j.Graph.Program
+	return programView(j.Graph), nil
+}
+
+func programView(g *graph.JobGraph) rest.JobProgram {
+	p := &g.Program
 	out := rest.JobProgram{
 		Args: append([]string{}, p.Args...), Settings: map[string]string{},
 		Env: append([]string{}, slices.Sorted(maps.Keys(p.Env))...), Withheld: []string{}, Zone: p.Zone,
@@ -226,7 +230,7 @@ func (s *Server) jobProgram(ctx context.Context, q *query) (any, error) {
 	settings := map[string]string{}
 	maps.Copy(settings, spec.Settings) // a SQL job keeps its planner settings only in the spec
 	maps.Copy(settings, p.Settings)
-	change.PinPlanner(settings, j.Graph)
+	change.PinPlanner(settings, g)
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		switch value := settings[key]; {
 		case isRestoreSetting(key, value):
@@ -236,5 +240,5 @@ func (s *Server) jobProgram(ctx context.Context, q *query) (any, error) {
 			out.Settings[key] = value
 		}
 	}
-	return out, nil
+	return out
 }

@@ -55,6 +55,9 @@ type Explanation struct {
 	Also *[]Explanation `json:"also,omitempty"`
 	// ResumeFrom is the checkpoint or savepoint with the last state of an ended job, if that was kept.
 	ResumeFrom string `json:"resume-from,omitempty"`
+	// ResumeSettings are the settings that such a job was given, with masked secrets. They are nil for a client that
+	// may not submit jobs.
+	ResumeSettings *map[string]string `json:"resume-settings,omitempty"`
 	// Autoscaler is nil unless it is enabled for the job.
 	Autoscaler *Autoscaling `json:"autoscaler,omitempty"`
 	// Application is nil unless this is the job of an application cluster.

@@ -11,7 +11,7 @@ import (
 type Warning struct {
 	Operator string `json:"operator"`
 	UID      string `json:"uid,omitempty"`
-	Reason   string `json:"reason"`         // such as late, failed or overflow; otherwise logged or plan
+	Reason   string `json:"reason"`         // such as late, failed or overflow; otherwise logged, plan or snapshot
 	Count    int64  `json:"count"`          // of all subtasks
 	Last     int64  `json:"last,omitempty"` // when it was last logged, in ms since 1970
 	Text     string `json:"text"`           // one line for people, with the operator and the count

@@ -63,10 +63,3 @@ Next: flink-go sql -D execution.state-recovery.path=totals -f new.sql`},
 		}
 	}
 }
-
-func TestAScriptIsResumedWithSQL(t *testing.T) {
-	const want = "flink-go sql -t remote -D 'execution.state-recovery.path=/my saves/1' -f <script.sql>"
-	if got := resumeCommand("/my saves/1", true); got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-}

@@ -82,7 +82,8 @@ type endedJob struct {
 	checkpoint string // URL of its latest checkpoint
 	stopped    bool   // with a savepoint
 	isScript   bool
-	isTable    bool // a materialized one
+	settings   map[string]string // as in rest.Explanation
+	isTable    bool              // a materialized one
 }
 
 // stopped is what cluster stop says in JSON.
@@ -219,8 +220,14 @@ func runningJobs(ctx context.Context, client *rest.Client) ([]endedJob, []catalo
 		}
 		silence.Reset(endPatience)
 		job := endedJob{ID: o.ID, Name: o.Name, isScript: runsScript(ctx, client, o.ID)}
-		if job.isScript && runsQuery(ctx, client, o.ID) { // Without its client, there is nothing to resume.
-			continue
+		// The cluster answers only when the job has started, and the settings alone are not worth that wait.
+		if job.isScript || o.State != core.JobInitializing && o.State != core.JobReconciling {
+			program, unknown := client.Program(ctx, o.ID)
+			if program.Query { // Without its client, there is nothing to resume.
+				continue
+			} else if unknown == nil {
+				job.settings = resumeSettings(program)
+			}
 		}
 		job.isTable = slices.ContainsFunc(stored.Tables, func(t catalog.Table) bool { return t.Run.Job == o.ID })
 		c, checkpointsErr := client.Checkpoints(ctx, o.ID)
@@ -310,7 +317,7 @@ func (a *app) printEnded(ended stopped) {
 			a.say("Ended job %s (%s). It has no checkpoint and can only start without state.", job.ID, printable(job.Name))
 		default:
 			a.say("Ended job %s (%s). Resume it with:\n  %s",
-				job.ID, printable(job.Name), resumeCommand(job.ResumeFrom, job.isScript))
+				job.ID, printable(job.Name), resumeCommand(job.ResumeFrom, job.isScript, job.settings))
 		}
 	}
 	if ended.Catalog != "" {
@@ -332,37 +339,6 @@ func (a *app) printResources(ended stopped) {
 func runsScript(ctx context.Context, client *rest.Client, id core.JobID) bool {
 	script, err := client.Script(ctx, id)
 	return err == nil && script != ""
-}
-
-func runsQuery(ctx context.Context, client *rest.Client, id core.JobID) bool {
-	program, err := client.Program(ctx, id)
-	return err == nil && program.Query
-}
-
-// howToResume returns the command that continues an ended job from a checkpoint or savepoint.
-func howToResume(ctx context.Context, client *rest.Client, id core.JobID, path string) string {
-	if !runsScript(ctx, client, id) {
-		return resumeCommand(path, false)
-	}
-	if stored, err := sqlcluster.Catalog(ctx, client); err == nil && stored != nil {
-		for _, t := range stored.Tables {
-			if t.Run.Job == id {
-				name := strings.ReplaceAll(printable(t.Name), "`", "``")
-				return "flink-go sql -t remote -e " + shellQuote("ALTER MATERIALIZED TABLE `"+name+"` RESUME") +
-					"\nRemove the cause first. If the table must start without its state, write REFRESH for RESUME."
-			}
-		}
-	}
-	return resumeCommand(path, true)
-}
-
-func resumeCommand(path string, isScript bool) string {
-	if path = printable(path); isScript {
-		setting := shellQuote(conf.ExecutionStateRecoveryPath.Key + "=" + path)
-		return "flink-go sql -t remote -D " + setting + " -f <script.sql>"
-	}
-	return "flink-go run -s " + shellQuote(path) + " <program> [arguments]\n" +
-		"Also repeat the -D settings with which the job was started."
 }
 
 // shellQuote quotes a word for a POSIX shell if it needs that.

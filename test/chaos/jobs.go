@@ -186,7 +186,7 @@ func (r *run) setAside(j *job, rng *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	j.resumeFrom = strings.Trim(advice[len(advice)-1], "'")
+	j.resumeFrom = strings.Trim(advice[2], "'") // The job's settings follow.
 	j.id, j.formerIDs, j.parallelism = "", append(j.formerIDs, j.id), 1+rng.IntN(maxParallelism)
 	return nil
 }
