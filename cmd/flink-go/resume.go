@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +13,8 @@ import (
 	"github.com/flink-go/flink-go/internal/client/sqlcluster"
 	"github.com/flink-go/flink-go/internal/control/change"
 )
+
+var notInVariable = regexp.MustCompile(`\W`)
 
 // howToResume returns the command that continues an ended job from the snapshot that its explanation names.
 func howToResume(ctx context.Context, client *rest.Client, id core.JobID, e *rest.Explanation) string {
@@ -55,8 +58,9 @@ func resumeCommand(path string, isScript bool, settings map[string]string) strin
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		switch value := settings[key]; {
 		case key == change.PlannerSetting: // The snapshot decides that.
-		case value == conf.Masked:
-			words = append(words, "-D", shellQuote(printable(key))+"=<secret>")
+		case value == conf.Masked || printable(value) != value: // The shell refuses the command without the variable.
+			variable := "VALUE_OF_" + notInVariable.ReplaceAllString(strings.ToUpper(key), "_")
+			words = append(words, "-D", shellQuote(printable(key))+`="${`+variable+`:?}"`)
 		default:
 			words = append(words, "-D", shellQuote(printable(key+"="+value)))
 		}

@@ -9,10 +9,11 @@ import (
 
 func TestResumeCommandHasTheSettingsOfTheJob(t *testing.T) {
 	settings := resumeSettings(rest.JobProgram{
-		Settings: map[string]string{"pipeline.name": "it's $HOME", change.PlannerSetting: "3", "a": "1"},
+		Settings: map[string]string{"pipeline.name": "it's $HOME", change.PlannerSetting: "3", "a": "1\t2"},
 		Withheld: []string{"s3.secret-key"},
 	})
-	const defines = `-D a=1 -D 'pipeline.name=it'\''s $HOME' -D s3.secret-key=<secret>`
+	const defines = `-D a="${VALUE_OF_A:?}" -D 'pipeline.name=it'\''s $HOME' ` +
+		`-D s3.secret-key="${VALUE_OF_S3_SECRET_KEY:?}"`
 	for want, got := range map[string]string{
 		"flink-go run -s '/my saves/1' " + defines + " <program> [arguments]": resumeCommand(
 			"/my saves/1", false, settings),
