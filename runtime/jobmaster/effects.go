@@ -402,6 +402,7 @@ func (m *JobMaster) finish() {
 	m.checkpoints.ended(status, m.shutdownStepDone)
 	m.final = m.exec.Archive(time.Now(), "")
 	m.explainExits(m.final)
+	m.checkpoints.addInputWarnings(m.final)
 	m.final.Checkpoints = m.checkpoints.archive()
 	close(m.ended)
 	m.restart = time.Time{}

@@ -3,6 +3,7 @@ package jobmaster
 import (
 	"context"
 	"fmt"
+	"path"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/internal/sys/retry"
 	"github.com/flink-go/flink-go/rpc"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
+	"github.com/flink-go/flink-go/scheduler"
 )
 
 // advancePause is the least time between two updates of the pointers, which cost about as much as a checkpoint's files.
@@ -51,6 +53,10 @@ func (c *checkpoints) inputs() (resume.Inputs, bool) {
 func (c *checkpoints) warnOfInputs(message string, cause error) {
 	uid := "input:" + resume.InputsOf(c.m.cfg.Job)[0]
 	c.inputPointers.warnings.Logger(c.m.log, uid, uid).Warn(message, keyCause, cause)
+}
+
+func (c *checkpoints) addInputWarnings(a *scheduler.ArchivedJob) {
+	a.Accumulators = append(a.Accumulators, c.inputPointers.warnings.Accumulators()...)
 }
 
 func (c *checkpoints) warnOfNote(cause error) {
@@ -109,15 +115,17 @@ func (c *checkpoints) awaitRelease(ctx context.Context, location string) error {
 	for range releaseTries {
 		var other owner
 		other, err = readOwner(ctx, folder)
-		if core.KindOf(err) == core.NotFound || err == nil && c.self.outlives(other) {
+		// A job that can outlive its JobMaster keeps the mark of the first one.
+		if core.KindOf(err) == core.NotFound || err == nil && other.Job == "" && c.self.outlives(other) {
 			return nil
 		} else if err != nil {
 			return err
 		}
-		err = core.E("", core.Invalid, "", fmt.Errorf("the job that has served the input last may still run, in "+
-			"process %d on host %q: stop it, and continue from its last snapshot. A copy of it needs its own "+
-			"execution.checkpointing.dir. If that process is gone, delete the file %s",
-			other.PID, other.Host, jobfolder.Shown(folder.FileURL(ownerName))))
+		dir := jobfolder.Shown(location)
+		err = core.E("", core.Invalid, "", fmt.Errorf("job %s has served the input last, and may still run or be "+
+			"recovered by its cluster. It was started by process %d on host %q. Stop it, and continue from its last "+
+			"snapshot. A copy of it needs its own execution.checkpointing.dir. If that job has ended for good, "+
+			"delete the file %s/%s", path.Base(dir), other.PID, other.Host, dir, ownerName))
 		if retry.Sleep(ctx, storagePause) != nil {
 			break
 		}

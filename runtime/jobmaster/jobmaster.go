@@ -270,7 +270,7 @@ func (m *JobMaster) Snapshot(ctx context.Context) (*scheduler.ArchivedJob, error
 		}
 		m.explainExits(a)
 		m.countSplits(a)
-		a.Accumulators = append(a.Accumulators, m.checkpoints.inputPointers.warnings.Accumulators()...)
+		m.checkpoints.addInputWarnings(a)
 		if why := m.checkpoints.waitReason; why != "" && !a.Status.Terminal() {
 			a.Waiting = why
 		}

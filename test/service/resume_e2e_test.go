@@ -6,7 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/flink-go/flink-go/api/job"
@@ -40,7 +42,7 @@ func TestClusterContinuesAnEmbeddedJobOnlyWhenThatHasEnded(t *testing.T) {
 	must(orders.Send(t.Context(), order{"1", "ann", 1}))
 	out, err := s.try("run", "-d", "-s", must(filepath.Glob(dir + "/*/chk-*"))[0], s.example)
 	wantText(t, err, "exit status")
-	wantText(t, out, "the job that has served the input last may still run")
+	wantText(t, out, "has served the input last, and may still run")
 
 	must(orders.Send(t.Context(), order{"2", "ann", 1}))
 	wantError(t, g.stop(), job.ErrStopped)
@@ -49,4 +51,30 @@ func TestClusterContinuesAnEmbeddedJobOnlyWhenThatHasEnded(t *testing.T) {
 	defer client.Close()
 	orders, spent := openShop(t, client)
 	wantSpent(t, spent, "ann", 3, must(orders.Send(t.Context(), order{"3", "ann", 1})))
+}
+
+func TestJobKeepsItsInputAfterItsFirstLeaderHasDied(t *testing.T) {
+	s := newSite(t)
+	s.startCluster("", "--jobmanagers", "3")
+	status := s.run("cluster", "status")
+	addresses := regexp.MustCompile(`http://[\w.]+:\d+`).FindAllString(status, -1)
+	s.run("run", "-d", "-D", "execution.checkpointing.interval=1h", s.example)
+	client := must(service.Connect(strings.Join(addresses, ","), service.Options{}))
+	defer client.Close()
+	orders, spent := openShop(t, client)
+	must(orders.Send(t.Context(), order{"1", "ann", 1}))
+	leader := regexp.MustCompile(`pid (\d+)\), leads`).FindStringSubmatch(status)[1]
+	wantError(t, syscall.Kill(must(strconv.Atoi(leader)), syscall.SIGKILL), nil)
+	wantSpent(t, spent, "ann", 2, must(orders.Send(t.Context(), order{"2", "ann", 1})))
+
+	dir := s.dir + "/checkpoints"
+	eventually(t, "a refusal that is not about a later checkpoint", func() bool {
+		all := must(filepath.Glob(dir + "/*/chk-*"))
+		t.Setenv("FLINKGO_EXECUTION_STATE_RECOVERY_PATH", all[len(all)-1])
+		g := launch(t, dir, shop)
+		if g.Running != nil {
+			t.Fatal("a second job serves the input")
+		}
+		return strings.Contains(g.wait().Error(), "may still run")
+	})
 }

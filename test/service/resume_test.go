@@ -224,10 +224,11 @@ func TestStartWithoutTheDirectoryIsRefusedUntilItIsBack(t *testing.T) {
 }
 
 func TestJobWarnsOfWhatItCannotWriteForItsInput(t *testing.T) {
-	dir, file := t.TempDir(), t.TempDir()+"/file"
+	dir := must(os.MkdirTemp("/var/tmp", "shop")) //nolint:usetesting // A temporary directory needs no note.
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	file := t.TempDir() + "/file"
 	wantError(t, os.WriteFile(file, nil, 0o600), nil)
 	t.Setenv("XDG_STATE_HOME", file)
-	t.Setenv("TMPDIR", t.TempDir()) // A temporary directory needs no note.
 	g := start(t, dir, shop)
 	orders, _ := openShop(t, g.Client())
 	must(orders.Send(t.Context(), order{"1", "ann", 1}))

@@ -23,8 +23,8 @@ import (
 // random ID, and each machine that has used the directory keeps that ID in a note elsewhere.
 const (
 	idName = "_directory-id"
-	// A note is a hard link to that file if possible. Its count of links then tells that the directory was deleted,
-	// which needs no further consent.
+	// The note of a directory for experiments is a hard link to that file. Its count of links tells that the directory
+	// was deleted, which needs no further consent. A move to another disk looks the same, so other notes are copies.
 	linkSuffix = ".link"
 	copySuffix = ".copy"
 )
@@ -64,18 +64,21 @@ func homeDir() (string, error) {
 	return home, err
 }
 
-// readNote returns nil if there is no note that can be read, or if its directory was deleted.
-func readNote(prefix string) *note {
+// readNote returns nil if there is no note, or if its directory was deleted. A folder that this user may not enter has
+// no note either, because none could be written there.
+func readNote(prefix string) (*note, error) {
 	for _, path := range []string{prefix + linkSuffix, prefix + copySuffix} {
 		info, err := os.Stat(path)
-		if err != nil || isLastLink(info) {
-			continue
-		}
-		if id, err := os.ReadFile(path); err == nil {
-			return &note{path, id, info}
+		switch {
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrPermission):
+		case err != nil:
+			return nil, err
+		case !isLastLink(info):
+			id, err := os.ReadFile(path)
+			return &note{path, id, info}, err
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 func isLastLink(info fs.FileInfo) bool {
@@ -93,8 +96,11 @@ func CheckDirectory(root string) error {
 	if err != nil {
 		return nil //nolint:nilerr // No note could be written either, and the job warns of that.
 	}
-	n := readNote(prefix)
-	if n == nil {
+	n, err := readNote(prefix)
+	if err != nil {
+		return core.E("", core.Invalid, "", fmt.Errorf("the note of the checkpoint directory %s cannot be read: %w. "+
+			"Repair it, or delete it if that directory is the right one", dir, err))
+	} else if n == nil {
 		return nil
 	}
 	id, err := os.ReadFile(filepath.Join(dir, idName))
@@ -126,7 +132,11 @@ func (in Inputs) writeNote(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	n, idFile := readNote(prefix), filepath.Join(dir, idName)
+	n, err := readNote(prefix)
+	if err != nil {
+		return err
+	}
+	idFile := filepath.Join(dir, idName)
 	id, err := os.ReadFile(idFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		id, err = in.createID(ctx, idFile, n)
@@ -141,14 +151,17 @@ func (in Inputs) writeNote(ctx context.Context, dir string) error {
 	removeLastLinks(notes)
 	draft, wanted, outdated := prefix+"."+rand.Text(), prefix+linkSuffix, prefix+copySuffix
 	defer func() { _ = os.Remove(draft) }() // It is gone after a success.
-	// A copy would outlive a temporary directory, and then refuse the start after each reboot.
-	if err = os.Link(idFile, draft); err != nil && !isTemporary(dir) {
-		wanted, outdated, err = outdated, wanted, writeDurably(draft, id)
+	switch {
+	case isForExperiments(dir) && os.Link(idFile, draft) == nil:
+	case isTemporary(dir): // A copy would outlive it, and then refuse the start after each reboot.
+		return nil
+	default:
+		wanted, outdated = outdated, wanted
+		if err := writeDurably(draft, id); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = os.Rename(draft, wanted)
-	}
-	if err != nil {
+	if err := os.Rename(draft, wanted); err != nil {
 		return err
 	}
 	if err := os.Remove(outdated); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -202,11 +215,18 @@ func removeLastLinks(notes string) {
 	}
 }
 
-// isTemporary reports whether a directory is in the temporary one, and not on a volume that is mounted there.
+func isForExperiments(dir string) bool {
+	home, err := homeDir()
+	return isBelow(dir, "/tmp") || isBelow(dir, os.TempDir()) || err == nil && isBelow(dir, home)
+}
+
+// isTemporary reports whether a directory is in /tmp, and not on a volume that is mounted there. TMPDIR does not count,
+// because it may be a volume itself.
 func isTemporary(dir string) bool {
-	temporary := filepath.Clean(os.TempDir())
-	outer, outerErr := os.Stat(temporary)
+	outer, outerErr := os.Stat("/tmp")
 	inner, innerErr := os.Stat(dir)
-	return strings.HasPrefix(dir, temporary+"/") && outerErr == nil && innerErr == nil &&
+	return isBelow(dir, "/tmp") && outerErr == nil && innerErr == nil &&
 		outer.Sys().(*syscall.Stat_t).Dev == inner.Sys().(*syscall.Stat_t).Dev
 }
+
+func isBelow(dir, parent string) bool { return strings.HasPrefix(dir, filepath.Clean(parent)+"/") }

@@ -2,6 +2,7 @@ package resume
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -12,28 +13,30 @@ import (
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 )
 
-// onAnotherDisk turns the notes into the copies that they are if no link can reach the directory.
-func onAnotherDisk(notes string) error {
-	links, err := filepath.Glob(notes + "/*/*/*" + linkSuffix)
-	for _, link := range links {
-		id, readErr := os.ReadFile(link)
-		copied := link[:len(link)-len(linkSuffix)] + copySuffix
-		err = errors.Join(err, readErr, os.WriteFile(copied, id, 0o600), os.Remove(link))
+// lastingDir returns a directory that is not for experiments.
+func lastingDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("/var/tmp", "note") //nolint:usetesting // It must be outside the temporary directory.
+	if err != nil {
+		t.Fatal(err)
 	}
-	return err
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
 }
 
 func TestDirectoryIsRefusedOnlyWhileItsRecordsMayBeElsewhere(t *testing.T) {
 	for seed := range uint64(40) {
-		random, notes, dir := rand.New(rand.NewPCG(seed, 0)), t.TempDir(), t.TempDir()+"/a b"
+		random, base, isLinked := rand.New(rand.NewPCG(seed, 0)), lastingDir(t), seed%2 == 0
+		notes, dir := base+"/notes", base+"/data/a b"
 		t.Setenv("XDG_STATE_HOME", notes)
+		t.Setenv("TMPDIR", "/tmp")
+		t.Setenv("HOME", map[bool]string{true: base, false: "/tmp"}[isLinked])
 		must := func(errs ...error) {
 			t.Helper()
 			if err := errors.Join(errs...); err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 		}
-		l, isLinked := new(lineage), seed%2 == 0
+		l := new(lineage)
 		l.Storage, l.Unnoted = storage.RegistryOf(t.Context()), func(err error) { must(err) }
 		root, err := l.Storage.Clean(dir)
 		must(err)
@@ -45,12 +48,9 @@ func TestDirectoryIsRefusedOnlyWhileItsRecordsMayBeElsewhere(t *testing.T) {
 			}
 			return err
 		}
-		for range 5 {
+		for step := range 5 {
 			must(CheckDirectory(root), l.with(core.NewJobID(), "orders").Record(t.Context(), Snapshot{ID: 1}))
-			if !isLinked {
-				must(onAnotherDisk(notes))
-			}
-			away := t.TempDir() + "/away"
+			away := fmt.Sprint(base, "/away", step)
 			switch random.IntN(5) {
 			case 0: // It is moved away and back.
 				must(os.Rename(dir, away))
@@ -67,7 +67,7 @@ func TestDirectoryIsRefusedOnlyWhileItsRecordsMayBeElsewhere(t *testing.T) {
 			case 3: // It is given up as the error says.
 				must(os.Rename(dir, away))
 				must(os.Remove(regexp.MustCompile(`delete the file (\S+)`).FindStringSubmatch(refusal().Error())[1]))
-			case 4: // It is deleted, which only a link can prove.
+			case 4: // It is deleted, or moved to another disk.
 				must(os.RemoveAll(dir))
 				if !isLinked {
 					_ = refusal()
@@ -91,5 +91,17 @@ func TestNotesOfDeletedDirectoriesDoNotPileUp(t *testing.T) {
 	}
 	if left, err := filepath.Glob(notes + "/*/*/*"); err != nil || len(left) != 1 {
 		t.Errorf("want only the last note, got %v, %v", left, err)
+	}
+}
+
+func TestUnreadableNoteIsNotTakenForNone(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	prefix, err := notePrefix("/state")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unreadable(t, prefix+copySuffix)
+	if err := CheckDirectory("file:///state"); core.KindOf(err) != core.Invalid {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }

@@ -192,6 +192,9 @@ spec:
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
         - {name: POD_INDEX, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+        {{- if eq .role "jobmanager" }}
+        - {name: XDG_STATE_HOME, value: /var/lib/flink-go}
+        {{- end }}
         {{- range concat ($all.env | default list) ($all.jobEnv | default list) }}
         - {{ toJson . }}
         {{- end }}
