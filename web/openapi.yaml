@@ -253,6 +253,7 @@ paths:
                   flinkConfiguration: {type: object, additionalProperties: {type: string}}
                   environmentNames: {type: array, items: {type: string}}
                   timeZone: {type: string, description: The variable TZ of the client that has submitted the job.}
+                  workingDirectory: {type: string, description: The directory at which relative paths start.}
                   withheldKeys: {type: array, items: {type: string}}
                   storedTables: {type: object, description: The definitions that a SQL job has looked up. It is opaque.}
                   query: {type: boolean, description: The job runs a SELECT.}
@@ -1452,10 +1453,9 @@ components:
         warnings: {type: array, items: {$ref: "#/components/schemas/Warning"}}
         also: {type: array, description: Further findings in the same form., items: {type: object}}
         resume-from: {type: string, description: The last checkpoint or savepoint of an ended job.}
-        resume-settings:
+        resume-program:
           type: object
-          description: The settings of that job, with masked secrets. Only for a client that may submit jobs.
-          additionalProperties: {type: string}
+          description: How that job was started, as in /jobs/{jobid}/program. Only for a client that may submit jobs.
         sentence: {type: string}
         vertex: {type: string, nullable: true, description: "Its id; null: it is about the whole job."}
         vertex-name: {type: string}

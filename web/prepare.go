@@ -1,12 +1,17 @@
 package web
 
 import (
+	"cmp"
 	"context"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/control/change"
+	"github.com/flink-go/flink-go/internal/control/jobfolder"
 	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
@@ -47,14 +52,34 @@ func (s *Server) restoreWarnings(ctx context.Context, g *graph.JobGraph) []strin
 	return slices.DeleteFunc(v.Warnings, func(text string) bool { return slices.Contains(g.Warnings, text) })
 }
 
-// inputWarnings says if the only copy of pushed records will be in a directory that the next cluster may not have.
+// inputWarnings says if the only copy of pushed records will be in a directory where the next start may not look.
 func (s *Server) inputWarnings(g *graph.JobGraph) []string {
-	isSet := g.Config.Checkpointing.Directory != "" || s.cfg.Conf.Checkpointing().Directory != ""
-	if isSet || len(resume.InputsOf(g)) == 0 {
-		return nil
+	dir := cmp.Or(g.Config.Checkpointing.Directory, s.cfg.Conf.Checkpointing().Directory)
+	switch {
+	case len(resume.InputsOf(g)) == 0:
+	case dir == "":
+		return []string{"checkpoints are the only copy of pushed records, and this cluster's are in a default " +
+			"directory: set execution.checkpointing.dir, or the job may start without those records after a restart " +
+			"of the cluster"}
+	case isCheckpointElsewhere(g.Restore.Path, dir, g.Program.Dir):
+		return []string{"the job starts from a checkpoint that is not in its own checkpoint directory, " + show(dir) +
+			". A later start in the earlier directory would lose the records that are pushed from now on: set " +
+			"execution.checkpointing.dir, unless this job is a copy or has moved for good"}
 	}
-	return []string{"checkpoints are the only copy of pushed records, and this cluster's are in a default directory: " +
-		"set execution.checkpointing.dir, or the job may start without those records after a restart of the cluster"}
+	return nil
+}
+
+// isCheckpointElsewhere reports whether a snapshot is a checkpoint, and not below dir. Relative paths start at base.
+func isCheckpointElsewhere(snapshot, dir, base string) bool {
+	plain := func(location string) string {
+		if conf.IsURL(location) {
+			return path.Clean(jobfolder.Shown(location))
+		} else if path.IsAbs(location) {
+			return path.Clean(location)
+		}
+		return path.Join(base, location)
+	}
+	return strings.Contains(snapshot, "/chk-") && !strings.HasPrefix(plain(snapshot), plain(dir)+"/")
 }
 
 // prepare is change.Prepare for a program that the cluster has stored.

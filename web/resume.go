@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
-	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/control/history"
 	"github.com/flink-go/flink-go/scheduler"
@@ -17,20 +16,18 @@ const snapshotPatience = 500 * time.Millisecond
 
 // adviseResume adds to an explanation how an ended job continues.
 func (s *Server) adviseResume(ctx context.Context, j *scheduler.ArchivedJob, out *rest.Explanation) {
-	if out.ResumeFrom = history.ResumeFrom(j); out.ResumeFrom == "" {
+	out.ResumeFrom = history.ResumeFrom(j)
+	if out.ResumeFrom == "" {
 		return
 	}
 	client, _ := ctx.Value(clientKey{}).(Token)
 	if j.Graph != nil && client.Role.includes(Submitter) {
-		program := programView(j.Graph)
-		for _, key := range program.Withheld {
-			program.Settings[key] = conf.Masked
-		}
-		out.ResumeSettings = &program.Settings
+		out.ResumeProgram = new(programView(j.Graph))
 	}
 	if s.isMissing(ctx, out.ResumeFrom) {
 		text := fmt.Sprintf("the JobManager no longer finds %s. If a later job has continued from it, resume that "+
-			"job instead. Otherwise mount it, move it back, or give its new path", out.ResumeFrom)
+			"job instead. Otherwise mount it, or move it back. If the whole checkpoint directory has moved, change "+
+			"both this path and execution.checkpointing.dir", out.ResumeFrom)
 		out.Warnings = new(append(warningsView(j), rest.Warning{Reason: "snapshot", Count: 1, Text: text}))
 	}
 }

@@ -223,7 +223,7 @@ func programView(g *graph.JobGraph) rest.JobProgram {
 	p := &g.Program
 	out := rest.JobProgram{
 		Args: append([]string{}, p.Args...), Settings: map[string]string{},
-		Env: append([]string{}, slices.Sorted(maps.Keys(p.Env))...), Withheld: []string{}, Zone: p.Zone,
+		Env: append([]string{}, slices.Sorted(maps.Keys(p.Env))...), Withheld: []string{}, Zone: p.Zone, Dir: p.Dir,
 	}
 	spec, _ := sqljob.Of(p)
 	out.StoredTables, out.Subscribes, out.Query = spec.ShownFacts(), spec.Subscribes, spec.Query

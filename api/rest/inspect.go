@@ -55,9 +55,8 @@ type Explanation struct {
 	Also *[]Explanation `json:"also,omitempty"`
 	// ResumeFrom is the checkpoint or savepoint with the last state of an ended job, if that was kept.
 	ResumeFrom string `json:"resume-from,omitempty"`
-	// ResumeSettings are the settings that such a job was given, with masked secrets. They are nil for a client that
-	// may not submit jobs.
-	ResumeSettings *map[string]string `json:"resume-settings,omitempty"`
+	// ResumeProgram tells how such a job was started. It is nil for a client that may not submit jobs.
+	ResumeProgram *JobProgram `json:"resume-program,omitempty"`
 	// Autoscaler is nil unless it is enabled for the job.
 	Autoscaler *Autoscaling `json:"autoscaler,omitempty"`
 	// Application is nil unless this is the job of an application cluster.

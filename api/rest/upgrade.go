@@ -46,6 +46,8 @@ type JobProgram struct {
 	Env      []string          `json:"environmentNames"`
 	// Zone is the variable TZ that workers get unless Env names it, or "" if they have their TaskManager's.
 	Zone string `json:"timeZone,omitempty"`
+	// Dir is the working directory of the client, at which relative paths start.
+	Dir string `json:"workingDirectory,omitempty"`
 	// Withheld names the settings that may be secret. The cluster adds those that the new program does not set.
 	Withheld []string `json:"withheldKeys"`
 	// StoredTables are the definitions that a SQL job has looked up, as in catalogs. The content is opaque.

@@ -82,8 +82,8 @@ type endedJob struct {
 	checkpoint string // URL of its latest checkpoint
 	stopped    bool   // with a savepoint
 	isScript   bool
-	settings   map[string]string // as in rest.Explanation
-	isTable    bool              // a materialized one
+	program    *rest.JobProgram // nil if it is not known
+	isTable    bool             // a materialized one
 }
 
 // stopped is what cluster stop says in JSON.
@@ -226,7 +226,7 @@ func runningJobs(ctx context.Context, client *rest.Client) ([]endedJob, []catalo
 			if program.Query { // Without its client, there is nothing to resume.
 				continue
 			} else if unknown == nil {
-				job.settings = resumeSettings(program)
+				job.program = &program
 			}
 		}
 		job.isTable = slices.ContainsFunc(stored.Tables, func(t catalog.Table) bool { return t.Run.Job == o.ID })
@@ -317,7 +317,7 @@ func (a *app) printEnded(ended stopped) {
 			a.say("Ended job %s (%s). It has no checkpoint and can only start without state.", job.ID, printable(job.Name))
 		default:
 			a.say("Ended job %s (%s). Resume it with:\n  %s",
-				job.ID, printable(job.Name), resumeCommand(job.ResumeFrom, job.isScript, job.settings))
+				job.ID, printable(job.Name), resumeCommand(job.ResumeFrom, job.isScript, job.program))
 		}
 	}
 	if ended.Catalog != "" {

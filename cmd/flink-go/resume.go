@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,12 +19,8 @@ var notInVariable = regexp.MustCompile(`\W`)
 
 // howToResume returns the command that continues an ended job from the snapshot that its explanation names.
 func howToResume(ctx context.Context, client *rest.Client, id core.JobID, e *rest.Explanation) string {
-	var settings map[string]string
-	if e.ResumeSettings != nil {
-		settings = *e.ResumeSettings
-	}
 	if !runsScript(ctx, client, id) {
-		return resumeCommand(e.ResumeFrom, false, settings)
+		return resumeCommand(e.ResumeFrom, false, e.ResumeProgram)
 	}
 	if stored, err := sqlcluster.Catalog(ctx, client); err == nil && stored != nil {
 		for _, t := range stored.Tables {
@@ -34,40 +31,41 @@ func howToResume(ctx context.Context, client *rest.Client, id core.JobID, e *res
 			}
 		}
 	}
-	return resumeCommand(e.ResumeFrom, true, settings)
+	return resumeCommand(e.ResumeFrom, true, e.ResumeProgram)
 }
 
-// resumeSettings returns the settings of a running job, as its explanation will have them when it has ended.
-func resumeSettings(program rest.JobProgram) map[string]string {
-	settings := map[string]string{}
-	maps.Copy(settings, program.Settings)
-	for _, key := range program.Withheld {
-		settings[key] = conf.Masked
-	}
-	return settings
-}
-
-// resumeCommand starts a job from a snapshot with its earlier settings, which are nil if they are not known.
-func resumeCommand(path string, isScript bool, settings map[string]string) string {
-	words := []string{"flink-go run -s", shellQuote(printable(path))}
-	program := "<program> [arguments]"
+// resumeCommand starts a job from a snapshot with the options of its program, which is nil if it is not known.
+func resumeCommand(path string, isScript bool, program *rest.JobProgram) string {
+	start, end := "flink-go run -s "+shellQuote(printable(path)), "<program> [arguments]"
 	if isScript {
 		restore := conf.ExecutionStateRecoveryPath.Key + "=" + printable(path)
-		words, program = []string{"flink-go sql -t remote -D", shellQuote(restore)}, "-f <script.sql>"
+		start, end = "flink-go sql -t remote -D "+shellQuote(restore), "-f <script.sql>"
 	}
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		switch value := settings[key]; {
+	if program == nil {
+		return start + " " + end + "\nAlso repeat the -D settings with which the job was started."
+	}
+	return strings.Join(slices.Concat([]string{start}, optionsOf(program), []string{end}), " ")
+}
+
+// optionsOf returns the options with which a program was started, for a shell in any directory.
+func optionsOf(program *rest.JobProgram) (options []string) {
+	for _, key := range slices.Sorted(slices.Values(slices.AppendSeq(program.Withheld, maps.Keys(program.Settings)))) {
+		value, isShown := program.Settings[key]
+		isDir := key == conf.ExecutionCheckpointingDir.Key || key == conf.ExecutionCheckpointingSavepointDir.Key
+		if isDir && value != "" && !conf.IsURL(value) && !filepath.IsAbs(value) {
+			value = filepath.Join(program.Dir, value)
+		}
+		switch {
 		case key == change.PlannerSetting: // The snapshot decides that.
-		case value == conf.Masked || printable(value) != value: // The shell refuses the command without the variable.
+		case isShown && printable(value) == value:
+			options = append(options, "-D", shellQuote(printable(key)+"="+value))
+		default: // The shell refuses the command until the variable is set.
 			variable := "VALUE_OF_" + notInVariable.ReplaceAllString(strings.ToUpper(key), "_")
-			words = append(words, "-D", shellQuote(printable(key))+`="${`+variable+`:?}"`)
-		default:
-			words = append(words, "-D", shellQuote(printable(key+"="+value)))
+			options = append(options, "-D", shellQuote(printable(key))+`="${`+variable+`:?}"`)
 		}
 	}
-	command := strings.Join(append(words, program), " ")
-	if settings == nil {
-		command += "\nAlso repeat the -D settings with which the job was started."
+	for _, name := range program.Env {
+		options = append(options, "--env", shellQuote(printable(name)))
 	}
-	return command
+	return options
 }

@@ -7,24 +7,29 @@ import (
 	"github.com/flink-go/flink-go/internal/control/change"
 )
 
-func TestResumeCommandHasTheSettingsOfTheJob(t *testing.T) {
-	settings := resumeSettings(rest.JobProgram{
-		Settings: map[string]string{"pipeline.name": "it's $HOME", change.PlannerSetting: "3", "a": "1\t2"},
-		Withheld: []string{"s3.secret-key"},
-	})
-	const defines = `-D a="${VALUE_OF_A:?}" -D 'pipeline.name=it'\''s $HOME' ` +
-		`-D s3.secret-key="${VALUE_OF_S3_SECRET_KEY:?}"`
-	for want, got := range map[string]string{
-		"flink-go run -s '/my saves/1' " + defines + " <program> [arguments]": resumeCommand(
-			"/my saves/1", false, settings),
-		"flink-go sql -t remote -D 'execution.state-recovery.path=/my saves/1' " + defines +
-			" -f <script.sql>": resumeCommand("/my saves/1", true, settings),
-		"flink-go run -s /1 <program> [arguments]": resumeCommand("/1", false, resumeSettings(rest.JobProgram{})),
-		"flink-go run -s /1 <program> [arguments]\nAlso repeat the -D settings with which the job was " +
-			"started.": resumeCommand("/1", false, nil),
+func TestResumeCommandHasTheOptionsOfTheJob(t *testing.T) {
+	program := &rest.JobProgram{
+		Settings: map[string]string{
+			"pipeline.name": "it's $HOME", change.PlannerSetting: "3", "a": "1\t2", "execution.checkpointing.dir": "ck",
+		},
+		Withheld: []string{"s3.secret-key"}, Env: []string{"FOO"}, Dir: "/srv",
+	}
+	const options = `-D a="${VALUE_OF_A:?}" -D execution.checkpointing.dir=/srv/ck -D 'pipeline.name=it'\''s $HOME' ` +
+		`-D s3.secret-key="${VALUE_OF_S3_SECRET_KEY:?}" --env FOO`
+	for _, c := range [][2]string{
+		{resumeCommand("/a b", false, program), "flink-go run -s '/a b' " + options + " <program> [arguments]"},
+		{
+			resumeCommand("/a b", true, program),
+			"flink-go sql -t remote -D 'execution.state-recovery.path=/a b' " + options + " -f <script.sql>",
+		},
+		{resumeCommand("/a", false, new(rest.JobProgram)), "flink-go run -s /a <program> [arguments]"},
+		{
+			resumeCommand("/a", false, nil),
+			"flink-go run -s /a <program> [arguments]\nAlso repeat the -D settings with which the job was started.",
+		},
 	} {
-		if got != want {
-			t.Errorf("got %s, want %s", got, want)
+		if c[0] != c[1] {
+			t.Errorf("got %s, want %s", c[0], c[1])
 		}
 	}
 }

@@ -67,7 +67,8 @@ func (c *checkpoints) warnOfNote(cause error) {
 }
 
 func howToContinue(_, url string) string {
-	return fmt.Sprintf("Continue with: flink-go run -s %s <program> [arguments]", url)
+	// A whole command would leave out the job's other options, such as its checkpoint directory.
+	return fmt.Sprintf("To continue, start the job with the same options, and with -s %s", url)
 }
 
 // checkDirectory refuses a new job if the checkpoint directory with its inputs' records is out of sight.
@@ -124,8 +125,8 @@ func (c *checkpoints) awaitRelease(ctx context.Context, location string) error {
 		dir := jobfolder.Shown(location)
 		err = core.E("", core.Invalid, "", fmt.Errorf("job %s has served the input last, and may still run or be "+
 			"recovered by its cluster. It was started by process %d on host %q. Stop it, and continue from its last "+
-			"snapshot. A copy of it needs its own execution.checkpointing.dir. If that job has ended for good, "+
-			"delete the file %s/%s", path.Base(dir), other.PID, other.Host, dir, ownerName))
+			"checkpoint or savepoint. A copy of it needs its own execution.checkpointing.dir. If that job has "+
+			"ended for good, delete the file %s/%s", path.Base(dir), other.PID, other.Host, dir, ownerName))
 		if retry.Sleep(ctx, storagePause) != nil {
 			break
 		}

@@ -216,8 +216,8 @@ rest.auth.token-file: $SITE/certs/rest.token`)
 		t.Error("the cancellation has deleted acknowledged records")
 	}
 	older := must(filepath.Glob(s.dir + "/older/*"))[0]
-	wantText(t, fmt.Sprint(s.try("run", "-d", s.example)), "Continue with: flink-go run -s")
-	wantText(t, fmt.Sprint(s.try("run", "-d", "-n", "-s", older, s.example)), "Continue with: flink-go run -s")
+	wantText(t, fmt.Sprint(s.try("run", "-d", s.example)), "with the same options, and with -s file:")
+	wantText(t, fmt.Sprint(s.try("run", "-d", "-n", "-s", older, s.example)), "with the same options, and with -s file:")
 	wantError(t, os.RemoveAll(s.dir+"/checkpoints/_input-orders"), nil)
 	s.run("run", "-d", "-s", older, s.example)
 	wantError(t, errorOf(spent.Get(ctx, "ann")), service.ErrLost)

@@ -107,7 +107,7 @@ func TestInputIsRenamedThereAndBackByNewJobs(t *testing.T) {
 	must(must(service.OpenInput[string](t.Context(), client, "names")).Send(t.Context(), "ann"))
 	last := cancel()
 	out, _ := s.try("run", "-d", s.example)
-	wantText(t, out, "Continue with: flink-go run -s "+last+" ")
+	wantText(t, out, "with the same options, and with -s "+last+". ")
 	s.run("run", "-d", "-n", "-s", last, s.example)
 	orders, spent := openShop(t, client)
 	wantSpent(t, spent, "bob", 2, must(orders.Send(t.Context(), order{"2", "bob", 2})))

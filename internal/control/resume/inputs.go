@@ -136,11 +136,16 @@ func (in Inputs) write(ctx context.Context, name string, p pointer) error {
 		return err
 	}
 	folder, numbers, err := in.open(ctx, name)
+	// After a deletion the numbers go on, so that an earlier folder that comes back has lower ones.
+	next := slices.Max(append(numbers, in.notedPointer(name))) + 1
 	if err == nil {
-		err = folder.Put(ctx, strconv.Itoa(slices.Max(append(numbers, 0))+1), content)
+		err = folder.Put(ctx, strconv.Itoa(next), content)
 	}
 	if err != nil {
 		return fmt.Errorf("record the snapshot of input %q: %w", name, err)
+	}
+	if err := in.notePointer(name, next); err != nil && in.Unnoted != nil {
+		in.Unnoted(err)
 	}
 	for _, n := range numbers {
 		_ = folder.Delete(ctx, strconv.Itoa(n)) // An outdated file does no harm.
@@ -263,8 +268,8 @@ func (in Inputs) refusal(
 		lost = fmt.Sprintf("the records of job %q (%s), which has renamed or removed the input %q",
 			last.JobName, last.Job, name)
 	}
-	return fmt.Sprintf("a start %s would lose %s. %s. If there are no such records, or to give them up, delete the "+
-		"folder %s", start, lost, advice, folder)
+	return fmt.Sprintf("a start %s would lose %s. %s. To give up those records instead, delete the folder %s "+
+		"once that job has ended", start, lost, advice, folder)
 }
 
 // CheckClaim refuses, with an error of kind Invalid, to claim the last snapshot of an input that the job does not have.
@@ -334,8 +339,8 @@ func (in Inputs) advise(ctx context.Context, last *pointer, remedy Remedy) strin
 	}
 	hasOwner, _ := in.has(ctx, dir, ownerName) // The start is refused anyway.
 	if last.Job != in.Job.ID && hasOwner {
-		advice = "If that job still runs, upgrade or stop it; an unrelated program needs another input name. " +
-			"If it has ended: " + advice
+		advice = "If that job still runs, upgrade it, or stop it first. An unrelated program needs another input " +
+			"name. " + advice
 	}
 	return advice
 }

@@ -106,7 +106,7 @@ func CheckDirectory(root string) error {
 	id, err := os.ReadFile(filepath.Join(dir, idName))
 	switch {
 	case err == nil && bytes.Equal(id, n.id):
-		return nil
+		return n.checkPointers(dir)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return core.E("", core.Invalid, "", fmt.Errorf("the checkpoint directory cannot be read: %w", err))
 	}
@@ -149,6 +149,9 @@ func (in Inputs) writeNote(ctx context.Context, dir string) error {
 		return err
 	}
 	removeLastLinks(notes)
+	if n == nil || !bytes.Equal(n.id, id) {
+		removeNotedPointers(prefix)
+	}
 	draft, wanted, outdated := prefix+"."+rand.Text(), prefix+linkSuffix, prefix+copySuffix
 	defer func() { _ = os.Remove(draft) }() // It is gone after a success.
 	switch {
@@ -210,6 +213,7 @@ func removeLastLinks(notes string) {
 	entries, _ := os.ReadDir(notes)
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil && isLastLink(info) {
+			removeNotedPointers(filepath.Join(notes, strings.TrimSuffix(e.Name(), linkSuffix)))
 			_ = os.Remove(filepath.Join(notes, e.Name()))
 		}
 	}

@@ -48,10 +48,14 @@ func TestDirectoryIsRefusedOnlyWhileItsRecordsMayBeElsewhere(t *testing.T) {
 			}
 			return err
 		}
+		record := func() error { return l.with(core.NewJobID(), "orders").Record(t.Context(), Snapshot{ID: 1}) }
+		consent := func() error {
+			return os.Remove(regexp.MustCompile(`delete the file (\S+)`).FindStringSubmatch(refusal().Error())[1])
+		}
 		for step := range 5 {
-			must(CheckDirectory(root), l.with(core.NewJobID(), "orders").Record(t.Context(), Snapshot{ID: 1}))
+			must(CheckDirectory(root), record())
 			away := fmt.Sprint(base, "/away", step)
-			switch random.IntN(5) {
+			switch random.IntN(6) {
 			case 0: // It is moved away and back.
 				must(os.Rename(dir, away))
 				_ = refusal()
@@ -66,13 +70,15 @@ func TestDirectoryIsRefusedOnlyWhileItsRecordsMayBeElsewhere(t *testing.T) {
 				must(os.CopyFS(away, os.DirFS(dir)), os.RemoveAll(dir), os.Rename(away, dir))
 			case 3: // It is given up as the error says.
 				must(os.Rename(dir, away))
-				must(os.Remove(regexp.MustCompile(`delete the file (\S+)`).FindStringSubmatch(refusal().Error())[1]))
+				must(consent())
 			case 4: // It is deleted, or moved to another disk.
 				must(os.RemoveAll(dir))
 				if !isLinked {
-					_ = refusal()
-					must(os.RemoveAll(notes))
+					must(consent())
 				}
+			case 5: // The job goes on in a new directory, and then the earlier one takes its place again.
+				must(os.Rename(dir, away), record(), os.Rename(dir, away+".newer"), os.Rename(away, dir))
+				must(consent())
 			}
 		}
 	}
@@ -89,8 +95,8 @@ func TestNotesOfDeletedDirectoriesDoNotPileUp(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if left, err := filepath.Glob(notes + "/*/*/*"); err != nil || len(left) != 1 {
-		t.Errorf("want only the last note, got %v, %v", left, err)
+	if left, err := filepath.Glob(notes + "/*/*/*"); err != nil || len(left) != 2 {
+		t.Errorf("want only the last note and its pointers, got %v, %v", left, err)
 	}
 }
 
