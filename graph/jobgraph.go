@@ -73,6 +73,8 @@ type Program struct {
 	// secret: they must not appear in logs, REST answers or archives.
 	Env   map[string][]byte `json:"env,omitempty"`
 	Files map[string][]byte `json:"files,omitempty"`
+	// EnvNames has the names in Env, in a graph whose secrets are removed.
+	EnvNames []string `json:"envNames,omitempty"`
 	// Captures let a worker detect that it created operators in another order than the client.
 	Captures []Capture `json:"captures,omitempty"`
 }

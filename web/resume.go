@@ -23,6 +23,7 @@ func (s *Server) adviseResume(ctx context.Context, j *scheduler.ArchivedJob, out
 	client, _ := ctx.Value(clientKey{}).(Token)
 	if j.Graph != nil && client.Role.includes(Submitter) {
 		out.ResumeProgram = new(programView(j.Graph))
+		out.ResumeProgram.Env = append(out.ResumeProgram.Env, j.Graph.Program.EnvNames...)
 	}
 	if s.isMissing(ctx, out.ResumeFrom) {
 		text := fmt.Sprintf("the JobManager no longer finds %s. If a later job has continued from it, resume that "+

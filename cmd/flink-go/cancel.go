@@ -58,7 +58,7 @@ func (a *app) sayHowToResume(ctx context.Context, client *rest.Client, id core.J
 	defer cancel()
 	e, err := client.Explain(ctx, id)
 	if err == nil && e.ResumeFrom != "" {
-		a.say("Resume it with:\n  %s", howToResume(ctx, client, id, &e))
+		a.say("Resume it with:\n  %s", a.howToResume(ctx, client, id, &e))
 	}
 }
 

@@ -103,6 +103,7 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 	var ended stopped
 	var ending *cluster.Local // a cluster that was told to shut down, and may exit before it is signaled
 	var running string
+	var isKept bool // The next cluster may recover the jobs.
 	found, err := cluster.FindLocal(c)
 	if err == nil {
 		running = runningDaemons(found)
@@ -111,7 +112,7 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 		if ended, err = a.endJobs(ctx, c, found.REST(), savepoint, target); err != nil {
 			return err
 		}
-		ending = a.endForGood(ctx, c, found)
+		ending, isKept = a.endForGood(ctx, c, found)
 	} else if err == nil && savepoint {
 		return errors.New("no JobManager is running to take savepoints: run cluster start first, or omit --savepoint")
 	}
@@ -126,6 +127,9 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 		}
 	}
 	a.findNewerCheckpoints(ctx, ended.Jobs)
+	if !isKept {
+		a.releaseFolders(ctx, ended.Jobs)
+	}
 	ended.Stopped = !gone
 	switch {
 	case asJSON:
@@ -317,7 +321,7 @@ func (a *app) printEnded(ended stopped) {
 			a.say("Ended job %s (%s). It has no checkpoint and can only start without state.", job.ID, printable(job.Name))
 		default:
 			a.say("Ended job %s (%s). Resume it with:\n  %s",
-				job.ID, printable(job.Name), resumeCommand(job.ResumeFrom, job.isScript, job.program))
+				job.ID, printable(job.Name), a.resumeCommand(job.ResumeFrom, job.isScript, job.program))
 		}
 	}
 	if ended.Catalog != "" {
@@ -377,17 +381,17 @@ func outlivesJobManagers(ctx context.Context, client *rest.Client) bool {
 }
 
 // endForGood has the JobManager drop the jobs of a cluster whose directory outlives it, so that the next cluster does
-// not recover them. It returns l if the cluster is shutting down as a result.
-func (a *app) endForGood(ctx context.Context, c *conf.Config, l *cluster.Local) *cluster.Local {
+// not recover them. It returns l if the cluster is shutting down as a result, and whether the jobs may be kept.
+func (a *app) endForGood(ctx context.Context, c *conf.Config, l *cluster.Local) (_ *cluster.Local, isKept bool) {
 	client, err := a.connect(c, l.REST())
 	if err != nil {
-		return nil
+		return nil, true
 	}
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, endPatience)
 	defer cancel()
 	if l.WorkDir != "" && conf.RaftDir.Get(c) == "" && !outlivesJobManagers(ctx, client) {
-		return nil
+		return nil, false
 	}
 	removed := !slices.ContainsFunc(l.JobManagers, func(j cluster.LocalJobManager) bool { return len(j.Dirs) == 0 })
 	err = client.ShutDownCluster(ctx)
@@ -395,7 +399,7 @@ func (a *app) endForGood(ctx context.Context, c *conf.Config, l *cluster.Local) 
 		_, _ = fmt.Fprintf(a.err, "warning: the jobs of the cluster are kept in %s: %v\n", c.WorkingDir(), err)
 	}
 	if err != nil {
-		return nil
+		return nil, !removed
 	}
-	return l
+	return l, false
 }

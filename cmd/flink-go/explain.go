@@ -59,7 +59,7 @@ func newExplain(a *app) *cobra.Command {
 				sayMemory(a, *e.Memory)
 			}
 			if e.ResumeFrom != "" {
-				a.say("Resume it with:\n  %s", howToResume(c.Context(), client, id, &e))
+				a.say("Resume it with:\n  %s", a.howToResume(c.Context(), client, id, &e))
 			}
 			if e.Application != nil {
 				a.say("%s", describeApplication(e.Application))

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"regexp"
@@ -13,14 +14,17 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/client/sqlcluster"
 	"github.com/flink-go/flink-go/internal/control/change"
+	"github.com/flink-go/flink-go/internal/control/jobfolder"
+	"github.com/flink-go/flink-go/runtime/checkpoint"
+	"github.com/flink-go/flink-go/runtime/checkpoint/storage/all"
 )
 
 var notInVariable = regexp.MustCompile(`\W`)
 
 // howToResume returns the command that continues an ended job from the snapshot that its explanation names.
-func howToResume(ctx context.Context, client *rest.Client, id core.JobID, e *rest.Explanation) string {
+func (a *app) howToResume(ctx context.Context, client *rest.Client, id core.JobID, e *rest.Explanation) string {
 	if !runsScript(ctx, client, id) {
-		return resumeCommand(e.ResumeFrom, false, e.ResumeProgram)
+		return a.resumeCommand(e.ResumeFrom, false, e.ResumeProgram)
 	}
 	if stored, err := sqlcluster.Catalog(ctx, client); err == nil && stored != nil {
 		for _, t := range stored.Tables {
@@ -31,15 +35,18 @@ func howToResume(ctx context.Context, client *rest.Client, id core.JobID, e *res
 			}
 		}
 	}
-	return resumeCommand(e.ResumeFrom, true, e.ResumeProgram)
+	return a.resumeCommand(e.ResumeFrom, true, e.ResumeProgram)
 }
 
 // resumeCommand starts a job from a snapshot with the options of its program, which is nil if it is not known.
-func resumeCommand(path string, isScript bool, program *rest.JobProgram) string {
+func (a *app) resumeCommand(path string, isScript bool, program *rest.JobProgram) string {
 	start, end := "flink-go run -s "+shellQuote(printable(path)), "<program> [arguments]"
 	if isScript {
 		restore := conf.ExecutionStateRecoveryPath.Key + "=" + printable(path)
 		start, end = "flink-go sql -t remote -D "+shellQuote(restore), "-f <script.sql>"
+	}
+	if a.jobmanager != "" {
+		start += " -m " + shellQuote(printable(a.jobmanager))
 	}
 	if program == nil {
 		return start + " " + end + "\nAlso repeat the -D settings with which the job was started."
@@ -68,4 +75,23 @@ func optionsOf(program *rest.JobProgram) (options []string) {
 		options = append(options, "--env", shellQuote(printable(name)))
 	}
 	return options
+}
+
+// releaseFolders deletes the marks of jobs that have ended with their cluster. A JobManager that is only signaled keeps
+// them for the next leader, and a mark keeps a new job from continuing a pushed input.
+func (a *app) releaseFolders(ctx context.Context, jobs []endedJob) {
+	registry := all.Registry()
+	defer func() { _ = registry.Close() }() // Each deletion has reported its own error.
+	for _, job := range jobs {
+		if job.checkpoint == "" {
+			continue
+		}
+		folder, err := registry.Open(ctx, checkpoint.Below(job.checkpoint, ".."))
+		if err == nil {
+			err = folder.Delete(ctx, jobfolder.Mark)
+		}
+		if err != nil {
+			_, _ = fmt.Fprintf(a.err, "warning: job %s still looks as if it ran: %v\n", job.ID, err)
+		}
+	}
 }

@@ -17,14 +17,20 @@ func TestResumeCommandHasTheOptionsOfTheJob(t *testing.T) {
 	const options = `-D a="${VALUE_OF_A:?}" -D execution.checkpointing.dir=/srv/ck -D 'pipeline.name=it'\''s $HOME' ` +
 		`-D s3.secret-key="${VALUE_OF_S3_SECRET_KEY:?}" --env FOO`
 	for _, c := range [][2]string{
-		{resumeCommand("/a b", false, program), "flink-go run -s '/a b' " + options + " <program> [arguments]"},
 		{
-			resumeCommand("/a b", true, program),
+			new(app).resumeCommand("/a b", false, program),
+			"flink-go run -s '/a b' " + options + " <program> [arguments]",
+		},
+		{
+			new(app).resumeCommand("/a b", true, program),
 			"flink-go sql -t remote -D 'execution.state-recovery.path=/a b' " + options + " -f <script.sql>",
 		},
-		{resumeCommand("/a", false, new(rest.JobProgram)), "flink-go run -s /a <program> [arguments]"},
 		{
-			resumeCommand("/a", false, nil),
+			(&app{jobmanager: "b:8081"}).resumeCommand("/a", false, new(rest.JobProgram)),
+			"flink-go run -s /a -m b:8081 <program> [arguments]",
+		},
+		{
+			new(app).resumeCommand("/a", false, nil),
 			"flink-go run -s /a <program> [arguments]\nAlso repeat the -D settings with which the job was started.",
 		},
 	} {

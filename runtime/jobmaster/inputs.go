@@ -81,7 +81,10 @@ func (c *checkpoints) checkDirectory(context.Context, *startState) error {
 	if err != nil {
 		return err
 	}
-	return resume.CheckDirectory(root)
+	if c.plan.Restore.Path == "" {
+		return resume.CheckDirectory(root)
+	}
+	return resume.CheckDirectory(root, resume.InputsOf(inputs.Job)...)
 }
 
 // checkInputs refuses a new job that would leave acknowledged records behind.
@@ -123,10 +126,10 @@ func (c *checkpoints) awaitRelease(ctx context.Context, location string) error {
 			return err
 		}
 		dir := jobfolder.Shown(location)
-		err = core.E("", core.Invalid, "", fmt.Errorf("job %s has served the input last, and may still run or be "+
-			"recovered by its cluster. It was started by process %d on host %q. Stop it, and continue from its last "+
-			"checkpoint or savepoint. A copy of it needs its own execution.checkpointing.dir. If that job has "+
-			"ended for good, delete the file %s/%s", path.Base(dir), other.PID, other.Host, dir, ownerName))
+		err = core.E("", core.Invalid, "", fmt.Errorf("job %s, which this job would continue, may still run or be "+
+			"recovered, and both would accept pushed records. Process %d on host %q has started it. Stop it, and "+
+			"continue from its last checkpoint or savepoint. A copy of it needs its own execution.checkpointing.dir. "+
+			"If it has ended for good, delete the file %s/%s", path.Base(dir), other.PID, other.Host, dir, ownerName))
 		if retry.Sleep(ctx, storagePause) != nil {
 			break
 		}

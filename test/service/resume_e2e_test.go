@@ -17,9 +17,10 @@ import (
 
 func TestClusterRefusesAnInputUntilItsDirectoryIsBack(t *testing.T) {
 	s, client, _ := startShop(t)
-	s.run("upgrade", "-D", "pipeline.max-parallelism=128", "leaderboard", s.example)
+	t.Setenv("REGION", "us")
+	s.run("upgrade", "-D", "pipeline.max-parallelism=128", "--env", "REGION", "leaderboard", s.example)
 	advice := regexp.MustCompile(`flink-go run (-s .*) <program>`).FindStringSubmatch(s.run("cancel", "leaderboard"))[1]
-	wantText(t, advice, "-D pipeline.max-parallelism=128")
+	wantText(t, advice, "-D pipeline.max-parallelism=128 --env REGION")
 	dir := s.dir + "/checkpoints"
 	wantError(t, os.Rename(dir, dir+".away"), nil)
 	wantText(t, s.run("explain", "leaderboard"), "the JobManager no longer finds "+strings.Fields(advice)[1])
@@ -42,7 +43,7 @@ func TestClusterContinuesAnEmbeddedJobOnlyWhenThatHasEnded(t *testing.T) {
 	must(orders.Send(t.Context(), order{"1", "ann", 1}))
 	out, err := s.try("run", "-d", "-s", must(filepath.Glob(dir + "/*/chk-*"))[0], s.example)
 	wantText(t, err, "exit status")
-	wantText(t, out, "has served the input last, and may still run")
+	wantText(t, out, "which this job would continue, may still run")
 
 	must(orders.Send(t.Context(), order{"2", "ann", 1}))
 	wantError(t, g.stop(), job.ErrStopped)
@@ -77,4 +78,14 @@ func TestJobKeepsItsInputAfterItsFirstLeaderHasDied(t *testing.T) {
 		}
 		return strings.Contains(g.wait().Error(), "may still run")
 	})
+}
+
+//ci:always
+func TestCommandOfClusterStopResumesAnInput(t *testing.T) {
+	s, client, _ := startShop(t)
+	advice := regexp.MustCompile(`flink-go run (-s .*) <program>`).FindStringSubmatch(s.run("cluster", "stop"))[1]
+	s.startCluster("")
+	s.run(strings.Fields("run -d " + advice + " " + s.example)...)
+	orders, spent := openShop(t, client)
+	wantSpent(t, spent, "ann", 2, must(orders.Send(t.Context(), order{"2", "ann", 1})))
 }

@@ -144,7 +144,7 @@ func (in Inputs) write(ctx context.Context, name string, p pointer) error {
 	if err != nil {
 		return fmt.Errorf("record the snapshot of input %q: %w", name, err)
 	}
-	if err := in.notePointer(name, next); err != nil && in.Unnoted != nil {
+	if err := in.notePointer(ctx, name, next); err != nil && in.Unnoted != nil {
 		in.Unnoted(err)
 	}
 	for _, n := range numbers {
@@ -258,7 +258,7 @@ func (in Inputs) refusal(
 		advice += ". If the inputs differ from that job's, you must also allow state that is not restored"
 	}
 	if from != nil && !slices.Equal(from.GetJobId(), last.Job.Bytes()) {
-		advice += ". Any records that only " + from.URL + " has are lost then"
+		advice += ". That gives up any records that are only in " + from.URL
 	}
 	if from != nil {
 		advice += ". A copy of that job needs its own execution.checkpointing.dir, at each start"

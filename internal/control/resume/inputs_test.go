@@ -99,7 +99,7 @@ func TestRemedyThatGoesBackSaysWhatItGivesUp(t *testing.T) {
 	meta := &pb.CheckpointMetadata{JobId: core.NewJobID().Bytes(), Checkpoint: 9}
 	later := &checkpoint.Metadata{CheckpointMetadata: meta, URL: "file:///later"}
 	err := l.with(core.NewJobID(), "orders").Check(t.Context(), later, func(_, url string) string { return url })
-	if err == nil || !strings.Contains(err.Error(), "only file:///later has are lost") {
+	if err == nil || !strings.Contains(err.Error(), "gives up any records that are only in file:///later") {
 		t.Error(err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -35,6 +36,9 @@ type note struct {
 	id   []byte
 	info fs.FileInfo
 }
+
+// isOfDeleted reports whether the directory was deleted. A copy of it may come back all the same.
+func (n *note) isOfDeleted() bool { return isLastLink(n.info) }
 
 // notePrefix returns the path of the note for a directory, without its suffix.
 func notePrefix(dir string) (string, error) {
@@ -64,8 +68,8 @@ func homeDir() (string, error) {
 	return home, err
 }
 
-// readNote returns nil if there is no note, or if its directory was deleted. A folder that this user may not enter has
-// no note either, because none could be written there.
+// readNote returns nil if there is no note. A folder that this user may not enter has none, because none could be
+// written there.
 func readNote(prefix string) (*note, error) {
 	for _, path := range []string{prefix + linkSuffix, prefix + copySuffix} {
 		info, err := os.Stat(path)
@@ -73,7 +77,7 @@ func readNote(prefix string) (*note, error) {
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrPermission):
 		case err != nil:
 			return nil, err
-		case !isLastLink(info):
+		default:
 			id, err := os.ReadFile(path)
 			return &note{path, id, info}, err
 		}
@@ -87,7 +91,10 @@ func isLastLink(info fs.FileInfo) bool {
 
 // CheckDirectory refuses, with an error of kind Invalid, a checkpoint directory that is not the one in which this
 // machine has stored pushed records. It creates nothing, so the directory can be moved back afterwards.
-func CheckDirectory(root string) error {
+//
+// Another machine may have started anew there. So another directory is accepted if it has all of chosen, which are the
+// inputs of a job whose user has named its snapshot. [Inputs.Check] compares that with their last one.
+func CheckDirectory(root string, chosen ...string) error {
 	if !jobfolder.IsPath(root) {
 		return nil
 	}
@@ -103,12 +110,15 @@ func CheckDirectory(root string) error {
 	} else if n == nil {
 		return nil
 	}
+	isMissing := func(input string) bool { return lastPointer(dir, input) == 0 }
 	id, err := os.ReadFile(filepath.Join(dir, idName))
 	switch {
 	case err == nil && bytes.Equal(id, n.id):
 		return n.checkPointers(dir)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return core.E("", core.Invalid, "", fmt.Errorf("the checkpoint directory cannot be read: %w", err))
+	case n.isOfDeleted(), err == nil && len(chosen) > 0 && !slices.ContainsFunc(chosen, isMissing):
+		return nil
 	}
 	return core.E("", core.Invalid, "", fmt.Errorf("the checkpoint directory %s is missing, or is not the one in "+
 		"which host %s has stored pushed records, so a start would lose them. Mount it, or move it back. If it was "+
@@ -148,7 +158,7 @@ func (in Inputs) writeNote(ctx context.Context, dir string) error {
 	if err := os.MkdirAll(notes, 0o700); err != nil {
 		return err
 	}
-	removeLastLinks(notes)
+	removeLastLinks(notes, prefix+linkSuffix)
 	if n == nil || !bytes.Equal(n.id, id) {
 		removeNotedPointers(prefix)
 	}
@@ -186,17 +196,25 @@ func (n *note) describes(idFile string, id []byte) bool {
 // keeps the ID of the earlier note, because other machines have noted that too.
 func (in Inputs) createID(ctx context.Context, idFile string, earlier *note) ([]byte, error) {
 	id := []byte(rand.Text() + "\n")
-	if earlier != nil {
+	if earlier != nil && !earlier.isOfDeleted() {
 		id = earlier.id
 	}
-	root, err := in.Storage.Open(ctx, in.Root)
-	if err == nil {
-		err = root.Put(ctx, idName, id)
-	}
-	if err != nil && core.KindOf(err) != core.AlreadyExists {
+	if err := in.createFile(ctx, idName, id); err != nil {
 		return nil, err
 	}
 	return os.ReadFile(idFile)
+}
+
+// createFile writes a file into the checkpoint directory, unless another job has just done so.
+func (in Inputs) createFile(ctx context.Context, name string, content []byte) error {
+	root, err := in.Storage.Open(ctx, in.Root)
+	if err == nil {
+		err = root.Put(ctx, name, content)
+	}
+	if core.KindOf(err) == core.AlreadyExists {
+		return nil
+	}
+	return err
 }
 
 func writeDurably(path string, content []byte) error {
@@ -209,10 +227,10 @@ func writeDurably(path string, content []byte) error {
 }
 
 // removeLastLinks deletes the notes of deleted directories, such as those of tests. One that stays does no harm.
-func removeLastLinks(notes string) {
+func removeLastLinks(notes, except string) {
 	entries, _ := os.ReadDir(notes)
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && isLastLink(info) {
+		if info, err := e.Info(); err == nil && isLastLink(info) && e.Name() != filepath.Base(except) {
 			removeNotedPointers(filepath.Join(notes, strings.TrimSuffix(e.Name(), linkSuffix)))
 			_ = os.Remove(filepath.Join(notes, e.Name()))
 		}

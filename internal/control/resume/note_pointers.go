@@ -1,6 +1,7 @@
 package resume
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,6 +18,10 @@ import (
 // the number of the last pointer that this machine has written. It is not synced, since a lost number only weakens the
 // check.
 const pointersSuffix = ".pointers"
+
+// hadPrefix begins the name of an empty file in the checkpoint directory, which stays when an input's folder is
+// deleted. A directory without either is from before that input.
+const hadPrefix = "_had-input-"
 
 // pointersFolder returns that folder, or "" if the directory has no note.
 func (in Inputs) pointersFolder() string {
@@ -43,10 +48,15 @@ func (in Inputs) notedPointer(input string) int {
 	return readNumber(filepath.Join(folder, input))
 }
 
-func (in Inputs) notePointer(input string, number int) error {
+func (in Inputs) notePointer(ctx context.Context, input string, number int) error {
 	folder := in.pointersFolder()
 	if folder == "" {
 		return nil
+	}
+	if !hasHad(jobfolder.Shown(in.Root), input) {
+		if err := in.createFile(ctx, hadPrefix+input, nil); err != nil {
+			return err
+		}
 	}
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return err
@@ -75,20 +85,35 @@ func (n *note) checkPointers(dir string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return core.E("", core.Invalid, "", fmt.Errorf("read the note of the checkpoint directory %s: %w", dir, err))
 	}
+	var behind []string
 	for _, input := range inputs {
-		noted, found := readNumber(filepath.Join(folder, input.Name())), 0
-		// Only a job with that input needs its folder, and that job reports an error itself.
-		pointers, _ := os.ReadDir(filepath.Join(dir, inputFolderPrefix+input.Name()))
-		for _, p := range pointers {
-			number, _ := strconv.Atoi(p.Name())
-			found = max(found, number)
-		}
-		if found > 0 && found < noted {
-			return core.E("", core.Invalid, "", fmt.Errorf("the checkpoint directory %s is older than when host %s "+
-				"used it last, as if it was restored from a backup. A start would lose what input %q has acknowledged "+
-				"since then. Put the newer directory back. To accept the loss, delete the file %s on that host",
-				dir, jobfolder.Host(), input.Name(), n.path))
+		name := input.Name()
+		noted := readNumber(filepath.Join(folder, name)) // It is read first, because a running job raises both.
+		found := lastPointer(dir, name)
+		if found < noted && (found > 0 || !hasHad(dir, name)) {
+			behind = append(behind, name)
 		}
 	}
-	return nil
+	if behind == nil {
+		return nil
+	}
+	return core.E("", core.Invalid, "", fmt.Errorf("the checkpoint directory %s is older than when host %s used it "+
+		"last. A start would lose what the inputs %q have acknowledged since then. If it was restored from a backup, "+
+		"put the newer directory back. If its mount was away for a while, the newer one is hidden below the mount. To "+
+		"accept the loss, delete the file %s on that host", dir, jobfolder.Host(), behind, n.path))
+}
+
+// lastPointer returns the number of an input's pointer, or 0. A job with that input reports an unreadable folder.
+func lastPointer(dir, input string) (last int) {
+	pointers, _ := os.ReadDir(filepath.Join(dir, inputFolderPrefix+input))
+	for _, p := range pointers {
+		number, _ := strconv.Atoi(p.Name())
+		last = max(last, number)
+	}
+	return last
+}
+
+func hasHad(dir, input string) bool {
+	_, err := os.Stat(filepath.Join(dir, hadPrefix+input))
+	return err == nil
 }

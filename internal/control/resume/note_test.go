@@ -52,10 +52,10 @@ func TestDirectoryIsRefusedOnlyWhileItsRecordsMayBeElsewhere(t *testing.T) {
 		consent := func() error {
 			return os.Remove(regexp.MustCompile(`delete the file (\S+)`).FindStringSubmatch(refusal().Error())[1])
 		}
-		for step := range 5 {
+		for step := range 8 {
 			must(CheckDirectory(root), record())
 			away := fmt.Sprint(base, "/away", step)
-			switch random.IntN(6) {
+			switch random.IntN(9) {
 			case 0: // It is moved away and back.
 				must(os.Rename(dir, away))
 				_ = refusal()
@@ -79,6 +79,24 @@ func TestDirectoryIsRefusedOnlyWhileItsRecordsMayBeElsewhere(t *testing.T) {
 			case 5: // The job goes on in a new directory, and then the earlier one takes its place again.
 				must(os.Rename(dir, away), record(), os.Rename(dir, away+".newer"), os.Rename(away, dir))
 				must(consent())
+			case 6: // It is replaced by a backup from before a record, or from before another input.
+				must(os.CopyFS(away, os.DirFS(dir)))
+				input := []string{"orders", fmt.Sprint("other", step)}[random.IntN(2)]
+				must(l.with(core.NewJobID(), input).Record(t.Context(), Snapshot{ID: 1}))
+				must(os.RemoveAll(dir), os.Rename(away, dir))
+				must(consent())
+			case 7: // The input is given up.
+				must(os.RemoveAll(filepath.Join(dir, inputFolderPrefix+"orders")))
+			case 8: // Another machine has started anew, and the user names a snapshot of that job.
+				must(os.Rename(dir, away))
+				t.Setenv("XDG_STATE_HOME", away+".notes")
+				must(record(), os.RemoveAll(away+".notes")) // That machine has no link on this disk.
+				t.Setenv("XDG_STATE_HOME", notes)
+				_ = refusal()
+				if CheckDirectory(root, "orders", "absent") == nil {
+					t.Fatalf("seed %d: a directory without one of the inputs is accepted", seed)
+				}
+				must(CheckDirectory(root, "orders"), record())
 			}
 		}
 	}

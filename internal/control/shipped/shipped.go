@@ -43,6 +43,9 @@ func Withheld(key, value string) bool {
 func Redacted(job *graph.JobGraph) *graph.JobGraph {
 	g := *job
 	g.Program.Env, g.Program.Files = nil, nil
+	if len(job.Program.Env) > 0 {
+		g.Program.EnvNames = slices.Sorted(maps.Keys(job.Program.Env))
+	}
 	if spec, ok := sqljob.Of(&job.Program); ok {
 		// A refill of the ended job plans its script again.
 		kept := sqljob.Spec{Shown: spec.Shown, Settings: masked(spec.Settings)}
