@@ -166,6 +166,9 @@ func (r *role) endResume(
 		return nil, err
 	}
 	switch stopped, err := run.End(ctx); {
+	case err != nil && run.CheckInSight() != nil:
+		return nil, &ExecutionError{JobID: run.Job, Status: core.JobFinished,
+			Err: fmt.Errorf("its last state may not be in %s: %w", run.Dir, err)}
 	case err != nil:
 		return nil, &ExecutionError{JobID: run.Job, Status: core.JobFinished,
 			Err: fmt.Errorf("its directory %s was not cleaned up: %w", run.Dir, err)}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -40,7 +39,7 @@ func newCancel(a *app) *cobra.Command {
 				return err
 			} else if !detached {
 				a.say("%s", ending)
-				a.sayHowToResume(c.Context(), client, id)
+				a.sayHowToResume(c.Context(), a.out, client, id)
 			}
 			return a.outcome(outcome{Job: id})
 		},
@@ -49,17 +48,6 @@ func newCancel(a *app) *cobra.Command {
 	c.Flags().BoolVar(&detached, "detached", false, "return without waiting for the end of the job")
 	a.tells(c)
 	return c
-}
-
-// sayHowToResume names the snapshot that a job has left. It says nothing if the cluster has ended with the job.
-func (a *app) sayHowToResume(ctx context.Context, client *rest.Client, id core.JobID) {
-	const patience = 2 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	e, err := client.Explain(ctx, id)
-	if err == nil && e.ResumeFrom != "" {
-		a.say("Resume it with:\n  %s", a.howToResume(ctx, client, id, &e))
-	}
 }
 
 // awaitCancel returns a sentence about a job whose cancellation was accepted. A cluster that ends with its job may be

@@ -3,11 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/flink-go/flink-go/api/rest"
 	"github.com/flink-go/flink-go/conf"
@@ -20,6 +23,34 @@ import (
 )
 
 var notInVariable = regexp.MustCompile(`\W`)
+
+// sayHowToResume names the snapshot that a job has left. It says nothing if the cluster has ended with the job.
+func (a *app) sayHowToResume(ctx context.Context, to io.Writer, client *rest.Client, id core.JobID) {
+	const patience = 2 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	e, err := client.Explain(ctx, id)
+	switch {
+	case err != nil:
+	case e.ResumeFrom != "":
+		_, _ = fmt.Fprintf(to, "Resume it with:\n  %s\n", a.howToResume(ctx, client, id, &e))
+	case hasDiscardedState(ctx, client, id):
+		_, _ = fmt.Fprintf(a.err, "Its checkpoints are not kept, so its latest state is gone. To keep the state of a "+
+			"job, end it with flink-go stop, or start it with -D %s=RETAIN_ON_CANCELLATION.\n",
+			conf.ExecutionCheckpointingRetention.Key)
+	}
+}
+
+// hasDiscardedState reports whether a job that cannot be resumed was canceled after a checkpoint.
+func hasDiscardedState(ctx context.Context, client *rest.Client, id core.JobID) bool {
+	status, err := client.Status(ctx, id)
+	if err != nil || status != core.JobCanceled {
+		return false
+	}
+	c, err := client.Checkpoints(ctx, id)
+	last := c.Latest.Completed
+	return err == nil && last != nil && last.Discarded != nil && *last.Discarded
+}
 
 // howToResume returns the command that continues an ended job from the snapshot that its explanation names.
 func (a *app) howToResume(ctx context.Context, client *rest.Client, id core.JobID, e *rest.Explanation) string {
@@ -51,7 +82,18 @@ func (a *app) resumeCommand(path string, isScript bool, program *rest.JobProgram
 	if program == nil {
 		return start + " " + end + "\nAlso repeat the -D settings with which the job was started."
 	}
-	return strings.Join(slices.Concat([]string{start}, optionsOf(program), []string{end}), " ")
+	command := strings.Join(slices.Concat([]string{start}, optionsOf(program), []string{end}), " ")
+	if isAnotherDirectory(program.Dir) {
+		command += "\nThe job was started in " + printable(program.Dir) + ". If it uses relative paths, start it there."
+	}
+	return command
+}
+
+// isAnotherDirectory reports whether dir exists on this machine, and is not the working directory.
+func isAnotherDirectory(dir string) bool {
+	here, hereErr := os.Stat(".")
+	there, thereErr := os.Stat(dir)
+	return hereErr == nil && thereErr == nil && !os.SameFile(here, there)
 }
 
 // optionsOf returns the options with which a program was started, for a shell in any directory.

@@ -8,13 +8,14 @@ import (
 )
 
 func TestResumeCommandHasTheOptionsOfTheJob(t *testing.T) {
+	t.Chdir("/")
 	program := &rest.JobProgram{
 		Settings: map[string]string{
 			"pipeline.name": "it's $HOME", change.PlannerSetting: "3", "a": "1\t2", "execution.checkpointing.dir": "ck",
 		},
-		Withheld: []string{"s3.secret-key"}, Env: []string{"FOO"}, Dir: "/srv",
+		Withheld: []string{"s3.secret-key"}, Env: []string{"FOO"}, Dir: "/",
 	}
-	const options = `-D a="${VALUE_OF_A:?}" -D execution.checkpointing.dir=/srv/ck -D 'pipeline.name=it'\''s $HOME' ` +
+	const options = `-D a="${VALUE_OF_A:?}" -D execution.checkpointing.dir=/ck -D 'pipeline.name=it'\''s $HOME' ` +
 		`-D s3.secret-key="${VALUE_OF_S3_SECRET_KEY:?}" --env FOO`
 	for _, c := range [][2]string{
 		{
@@ -28,6 +29,11 @@ func TestResumeCommandHasTheOptionsOfTheJob(t *testing.T) {
 		{
 			(&app{jobmanager: "b:8081"}).resumeCommand("/a", false, new(rest.JobProgram)),
 			"flink-go run -s /a -m b:8081 <program> [arguments]",
+		},
+		{
+			new(app).resumeCommand("/a", false, &rest.JobProgram{Dir: "/dev"}),
+			"flink-go run -s /a <program> [arguments]\n" +
+				"The job was started in /dev. If it uses relative paths, start it there.",
 		},
 		{
 			new(app).resumeCommand("/a", false, nil),

@@ -75,6 +75,9 @@ func (a *app) stop(ctx context.Context, id core.JobID, r rest.StopRequest, detac
 		return failed(err)
 	}
 	a.say("Savepoint completed. Path: %s", printable(done.Location))
+	if !r.Drain { // Scripts take the path from the last line of standard output.
+		a.sayHowToResume(ctx, a.err, client, id)
+	}
 	return a.outcome(outcome{Job: id, Savepoint: done.Location})
 }
 

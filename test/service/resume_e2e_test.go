@@ -89,3 +89,12 @@ func TestCommandOfClusterStopResumesAnInput(t *testing.T) {
 	orders, spent := openShop(t, client)
 	wantSpent(t, spent, "ann", 2, must(orders.Send(t.Context(), order{"2", "ann", 1})))
 }
+
+func TestCommandOfStopResumesAnInput(t *testing.T) {
+	s, client, _ := startShop(t)
+	out := s.run("stop", "-p", s.dir+"/savepoints", "leaderboard")
+	advice := regexp.MustCompile(`flink-go run (-s .*) <program>`).FindStringSubmatch(out)[1]
+	s.run(strings.Fields("run -d " + advice + " " + s.example)...)
+	orders, spent := openShop(t, client)
+	wantSpent(t, spent, "ann", 2, must(orders.Send(t.Context(), order{"2", "ann", 1})))
+}

@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/flink-go/flink-go/conf"
@@ -75,6 +76,9 @@ const lostLog = "*dblog.LostError"
 // earlier start of the same program, and has later state.
 const nameTaken = "*service.NameTakenError"
 
+// outdated is the type of the failure of a job whose input has a later snapshot. Its message names that one.
+const outdated = "resume.OutdatedError"
+
 // RolledBack is the type of the failure of a subscriber whose publisher has rolled back what it was started from.
 const RolledBack = "checkpoint.RolledBackError"
 
@@ -84,7 +88,8 @@ func ResumeFrom(j *scheduler.ArchivedJob) string {
 	if j.Checkpoints == nil || !j.Status.Terminal() {
 		return ""
 	}
-	if j.Status == core.JobFailed && j.Failure != nil && (j.Failure.Type == lostLog || j.Failure.Type == RolledBack) {
+	deadEnds := []string{lostLog, RolledBack, outdated}
+	if j.Status == core.JobFailed && j.Failure != nil && slices.Contains(deadEnds, j.Failure.Type) {
 		return ""
 	}
 	all := &j.Checkpoints.Statistics

@@ -16,6 +16,7 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/internal/connector/shared/dblog"
+	"github.com/flink-go/flink-go/internal/control/resume"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage"
 	"github.com/flink-go/flink-go/scheduler"
 )
@@ -195,6 +196,10 @@ func TestResumeFromNamesTheLastStateOrNone(t *testing.T) {
 		j.Status, j.Failure = core.JobFailed, &scheduler.FailureInfo{Type: fmt.Sprintf("%T", new(dblog.LostError))}
 		if ResumeFrom(j) != "" {
 			t.Errorf("case %d: a job that has lost its log is to resume", i)
+		}
+		j.Failure = new(scheduler.FailureOf(core.E("", core.Invalid, "", resume.OutdatedError("")), time.Time{}))
+		if ResumeFrom(j) != "" {
+			t.Errorf("case %d: a job is to resume from before the last snapshot of its input", i)
 		}
 	}
 }

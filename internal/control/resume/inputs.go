@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -182,6 +181,11 @@ func (in Inputs) has(ctx context.Context, url, name string) (bool, error) {
 // Remedy says how to continue from a snapshot of the named job.
 type Remedy func(jobName, url string) string
 
+// OutdatedError says that an input has a later snapshot than the one that a job starts from.
+type OutdatedError string
+
+func (e OutdatedError) Error() string { return string(e) }
+
 // Check refuses, with an error of kind Invalid, a start from anything but the last snapshot of each input that the job
 // or from has. from is nil for a start without state.
 func (in Inputs) Check(ctx context.Context, from *checkpoint.Metadata, remedy Remedy) error {
@@ -207,7 +211,7 @@ func (in Inputs) check(ctx context.Context, from *checkpoint.Metadata, exempt co
 			return fmt.Errorf("compare %s with the last snapshot of input %q: %w", from.URL, name, err)
 		}
 		if !isLast {
-			return core.E("", core.Invalid, "", errors.New(in.refusal(ctx, name, folder, last, from, remedy)))
+			return core.E("", core.Invalid, "", OutdatedError(in.refusal(ctx, name, folder, last, from, remedy)))
 		}
 	}
 	return nil
