@@ -137,9 +137,13 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 	case gone && l == nil:
 		a.say("No cluster to stop on this machine.")
 	case gone:
-		a.say("The cluster had ended already; its files are removed.")
+		a.say("The cluster had ended already; its files are removed. Any jobs that it had must be resumed by hand, " +
+			"each from the last checkpoint in its folder of the checkpoint directory.")
 	default:
 		a.say("Stopped %s.", running)
+	}
+	if l != nil {
+		a.sayClusterSettings(l)
 	}
 	a.printEnded(ended)
 	if l != nil && l.Kept != "" {

@@ -18,8 +18,11 @@ import (
 	"github.com/flink-go/flink-go/internal/client/sqlcluster"
 	"github.com/flink-go/flink-go/internal/control/change"
 	"github.com/flink-go/flink-go/internal/control/jobfolder"
+	"github.com/flink-go/flink-go/internal/control/locations"
+	"github.com/flink-go/flink-go/internal/control/shipped"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 	"github.com/flink-go/flink-go/runtime/checkpoint/storage/all"
+	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
 var notInVariable = regexp.MustCompile(`\W`)
@@ -117,6 +120,28 @@ func optionsOf(program *rest.JobProgram) (options []string) {
 		options = append(options, "--env", shellQuote(printable(name)))
 	}
 	return options
+}
+
+// sayClusterSettings names what the jobs of a stopped cluster have inherited from its -D options. Their own commands
+// lack that, and would run with another checkpoint directory, or without checkpoints.
+func (a *app) sayClusterSettings(l *cluster.Local) {
+	inherited := rest.JobProgram{Settings: map[string]string{}}
+	for _, define := range latestDefines(l.Defines) {
+		key, value, _ := strings.Cut(define, "=")
+		key = locations.CurrentKey(key)
+		switch {
+		case !shipped.ShapesGraph(key) && !strings.HasPrefix(key, "state."):
+		case shipped.Withheld(key, value):
+			inherited.Withheld = append(inherited.Withheld, key)
+		default:
+			inherited.Settings[key] = value
+		}
+	}
+	options := optionsOf(&inherited)
+	if options != nil {
+		a.say("Its jobs had settings from the cluster. Before you resume one, start the next cluster with these, "+
+			"besides your other options:\n  flink-go cluster start %s", strings.Join(options, " "))
+	}
 }
 
 // releaseFolders deletes the marks of jobs that have ended with their cluster. A JobManager that is only signaled keeps

@@ -191,6 +191,9 @@ func (s *sqlClient) runScript(ctx context.Context, script session.Script) error 
 	script.Topic, script.Catalog, script.Storage = s.cluster.topics(ctx), s.cluster.catalog(ctx), planningStorage()
 	script.Topics, script.Around = s.cluster.liveTopics(ctx), s.cluster.around(ctx)
 	plan, err := session.NewPlan(script, s.settings, s.warn)
+	if err == nil && !s.inShell { // In the shell, a SET is later than the command.
+		err = plan.CheckSnapshots(ctx)
+	}
 	if err == nil {
 		err = s.check(ctx, plan)
 	}

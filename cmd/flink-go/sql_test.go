@@ -25,6 +25,7 @@ func TestSQL(t *testing.T) {
 		t.Fatal(err)
 	}
 	const count = "SELECT COUNT(*) AS n FROM (VALUES (1)) AS t (x)"
+	const insert = "CREATE TABLE t (n INT) WITH ('connector' = 'blackhole'); INSERT INTO t VALUES (1);"
 	for _, c := range []struct {
 		args            []string
 		in, out, errOut string
@@ -43,6 +44,10 @@ func TestSQL(t *testing.T) {
 		{args: []string{"-i", definitions, "-e", "SELECT nope FROM v"}, errOut: "<command line>:1:8", code: exitFailure},
 		{args: []string{"-i", script, "-e", count}, errOut: "job.sql:2:8", code: exitFailure},
 		{args: []string{"-i", "-", "-e", count}, in: count, errOut: "only definitions", code: exitUsage},
+		{args: []string{"-s", "/new", "-e", "SET 'execution.state-recovery.path' = '/old';" + insert},
+			errOut: "would not start from file:///new", code: exitFailure},
+		{args: []string{"-n", "-s", "/new", "-e", insert + "INSERT INTO t VALUES (2)"},
+			errOut: "2 jobs would start from file:///new", code: exitFailure},
 		{args: []string{"-e", "SHOW JOBS"}, errOut: "SHOW JOBS needs a cluster", code: exitFailure},
 		{args: []string{"-e", "STOP JOB 'a' WITH DRAIN"}, errOut: "needs WITH SAVEPOINT", code: exitFailure},
 		{args: []string{"--format", "xml", "-e", count}, errOut: "unknown --format", code: exitUsage},

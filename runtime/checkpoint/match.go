@@ -81,7 +81,8 @@ func Match(meta *pb.CheckpointMetadata, job *graph.JobGraph, allowNonRestored bo
 				fault("operator %s had max parallelism %d and now has %d, which keyed state cannot change: set it to %d",
 					operatorName(ref), v.GetMaxParallelism(), target.MaxParallelism, v.GetMaxParallelism())
 			case target != nil && job.Config.StateBackend == "hashmap" && onDisk(v, id):
-				fault("the state of operator %s is in files of the state backend pebble: restore it with that, or from a savepoint in canonical form, which every backend reads",
+				fault("the state of operator %s is in files of the state backend pebble: restore it with "+
+					"state.backend.type=pebble, or from a savepoint in canonical form, which every backend reads",
 					operatorName(ref))
 			}
 		}

@@ -262,7 +262,7 @@ func (in Inputs) refusal(
 		advice += ". If the inputs differ from that job's, you must also allow state that is not restored"
 	}
 	if from != nil && !slices.Equal(from.GetJobId(), last.Job.Bytes()) {
-		advice += ". That gives up any records that are only in " + from.URL
+		advice += ". That gives up any records that are only in " + from.URL + " (none, if that job descends from it)"
 	}
 	if from != nil {
 		advice += ". A copy of that job needs its own execution.checkpointing.dir, at each start"
@@ -272,8 +272,8 @@ func (in Inputs) refusal(
 		lost = fmt.Sprintf("the records of job %q (%s), which has renamed or removed the input %q",
 			last.JobName, last.Job, name)
 	}
-	return fmt.Sprintf("a start %s would lose %s. %s. To give up those records instead, delete the folder %s "+
-		"once that job has ended", start, lost, advice, folder)
+	return fmt.Sprintf("a start %s would lose %s. %s. To start as you asked, and accept the loss, delete the "+
+		"folder %s once that job has ended", start, lost, advice, folder)
 }
 
 // CheckClaim refuses, with an error of kind Invalid, to claim the last snapshot of an input that the job does not have.

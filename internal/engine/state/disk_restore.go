@@ -135,8 +135,8 @@ func (b *Backend) beginRestore(r *snapshot.Restored) error {
 	}
 	s := storedOf(b.disk)
 	if s == nil {
-		return unfit(errors.New("the checkpoint has files of the state backend pebble: restore it with that, " +
-			"or take a savepoint in canonical form with it, which every backend reads"))
+		return unfit(errors.New("the checkpoint has files of the state backend pebble: restore it with " +
+			"state.backend.type=pebble, or take a savepoint in canonical form with it, which every backend reads"))
 	}
 	b.onDisk.earlier = parts
 	if _, ok := s.(releasing); ok && len(parts) > 1 {
