@@ -256,6 +256,7 @@ paths:
                   workingDirectory: {type: string, description: The directory at which relative paths start.}
                   withheldKeys: {type: array, items: {type: string}}
                   storedTables: {type: object, description: The definitions that a SQL job has looked up. It is opaque.}
+                  hasDefinitions: {type: boolean, description: A SQL job had an init script or earlier statements.}
                   query: {type: boolean, description: The job runs a SELECT.}
                   subscribes: {type: object, description: "The columns that a SQL job reads, by topic."}
         default: {$ref: "#/components/responses/Error"}

@@ -227,6 +227,7 @@ func programView(g *graph.JobGraph) rest.JobProgram {
 	}
 	spec, _ := sqljob.Of(p)
 	out.StoredTables, out.Subscribes, out.Query = spec.ShownFacts(), spec.Subscribes, spec.Query
+	out.HasDefinitions = spec.Script.Definitions != ""
 	settings := map[string]string{}
 	maps.Copy(settings, spec.Settings) // a SQL job keeps its planner settings only in the spec
 	maps.Copy(settings, p.Settings)

@@ -54,6 +54,8 @@ type JobProgram struct {
 	StoredTables map[string]string `json:"storedTables,omitempty"`
 	// Subscribes has the columns that a SQL job reads, by topic, as far as they are known.
 	Subscribes map[string][]string `json:"subscribes,omitempty"`
+	// HasDefinitions says that a SQL job was planned with statements from before its script, as from an init script.
+	HasDefinitions bool `json:"hasDefinitions,omitempty"`
 	// Query says that the job runs a SELECT, whose rows only its client gets.
 	Query bool `json:"query,omitempty"`
 }

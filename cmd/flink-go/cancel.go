@@ -103,5 +103,8 @@ func (a *app) cancelWithSavepoint(ctx context.Context, args []string, detached b
 	if err != nil {
 		return err
 	}
+	if !detached {
+		a.sayHowToResume(ctx, a.err, client, id)
+	}
 	return a.outcome(outcome{Job: id, Savepoint: done.Location})
 }

@@ -78,6 +78,10 @@ func (a *app) resumeCommand(path string, isScript bool, program *rest.JobProgram
 	if isScript {
 		restore := conf.ExecutionStateRecoveryPath.Key + "=" + printable(path)
 		start, end = "flink-go sql -t remote -D "+shellQuote(restore), "-f <script.sql>"
+		if program != nil && program.HasDefinitions {
+			end = "-i <init.sql> " + end
+		}
+		end += "\nIf the script has other jobs, leave out their INSERTs."
 	}
 	if a.jobmanager != "" {
 		start += " -m " + shellQuote(printable(a.jobmanager))
@@ -122,6 +126,9 @@ func optionsOf(program *rest.JobProgram) (options []string) {
 	return options
 }
 
+// inheritedPrefixes begin the keys that a job takes from its cluster, and not only from its client.
+var inheritedPrefixes = []string{"state.", "execution.checkpointing.", "restart-strategy."}
+
 // sayClusterSettings names what the jobs of a stopped cluster have inherited from its -D options. Their own commands
 // lack that, and would run with another checkpoint directory, or without checkpoints.
 func (a *app) sayClusterSettings(l *cluster.Local) {
@@ -130,7 +137,7 @@ func (a *app) sayClusterSettings(l *cluster.Local) {
 		key, value, _ := strings.Cut(define, "=")
 		key = locations.CurrentKey(key)
 		switch {
-		case !shipped.ShapesGraph(key) && !strings.HasPrefix(key, "state."):
+		case !slices.ContainsFunc(inheritedPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }):
 		case shipped.Withheld(key, value):
 			inherited.Withheld = append(inherited.Withheld, key)
 		default:

@@ -13,7 +13,7 @@ func TestResumeCommandHasTheOptionsOfTheJob(t *testing.T) {
 		Settings: map[string]string{
 			"pipeline.name": "it's $HOME", change.PlannerSetting: "3", "a": "1\t2", "execution.checkpointing.dir": "ck",
 		},
-		Withheld: []string{"s3.secret-key"}, Env: []string{"FOO"}, Dir: "/",
+		Withheld: []string{"s3.secret-key"}, Env: []string{"FOO"}, Dir: "/", HasDefinitions: true,
 	}
 	const options = `-D a="${VALUE_OF_A:?}" -D execution.checkpointing.dir=/ck -D 'pipeline.name=it'\''s $HOME' ` +
 		`-D s3.secret-key="${VALUE_OF_S3_SECRET_KEY:?}" --env FOO`
@@ -24,7 +24,8 @@ func TestResumeCommandHasTheOptionsOfTheJob(t *testing.T) {
 		},
 		{
 			new(app).resumeCommand("/a b", true, program),
-			"flink-go sql -t remote -D 'execution.state-recovery.path=/a b' " + options + " -f <script.sql>",
+			"flink-go sql -t remote -D 'execution.state-recovery.path=/a b' " + options +
+				" -i <init.sql> -f <script.sql>\nIf the script has other jobs, leave out their INSERTs.",
 		},
 		{
 			(&app{jobmanager: "b:8081"}).resumeCommand("/a", false, new(rest.JobProgram)),

@@ -192,7 +192,7 @@ func (s *sqlClient) runScript(ctx context.Context, script session.Script) error 
 	script.Topics, script.Around = s.cluster.liveTopics(ctx), s.cluster.around(ctx)
 	plan, err := session.NewPlan(script, s.settings, s.warn)
 	if err == nil && !s.inShell { // In the shell, a SET is later than the command.
-		err = plan.CheckSnapshots(ctx)
+		err = plan.CheckSnapshots(ctx, s.cluster == nil)
 	}
 	if err == nil {
 		err = s.check(ctx, plan)
@@ -202,6 +202,7 @@ func (s *sqlClient) runScript(ctx context.Context, script session.Script) error 
 	}
 	s.last = plan
 	var output sqlOutput // of the latest statement that has rows
+	var written []string // the names of the INSERTs that have started or finished
 	o := session.Options{
 		Results: func(h session.Header) session.ResultWriter {
 			output = s.output(h)
@@ -212,13 +213,21 @@ func (s *sqlClient) runScript(ctx context.Context, script session.Script) error 
 			if err != nil && j.Query && !j.HasAllRows() {
 				output.Incomplete()
 			}
+			if err == nil && !j.Query {
+				written = append(written, j.Name)
+			}
 			return err
 		},
 	}
 	if s.cluster != nil {
 		o.Command, o.Change, o.Settle = s.cluster.command, s.change, s.settle
 	}
-	return plan.Run(ctx, o)
+	err = plan.Run(ctx, o)
+	if err != nil && written != nil {
+		s.warn(fmt.Sprintf("the script has not reached its end, but its jobs %q run or have finished. Remove their "+
+			"INSERTs before you run it again, or they write their rows twice", written))
+	}
+	return err
 }
 
 // check finds what would keep a script from running on a cluster. That is only a warning if it runs in this process.

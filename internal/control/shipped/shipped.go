@@ -50,6 +50,9 @@ func Redacted(job *graph.JobGraph) *graph.JobGraph {
 		// A refill of the ended job plans its script again.
 		kept := sqljob.Spec{Shown: spec.Shown, Settings: masked(spec.Settings)}
 		kept.Script.Facts = spec.ShownFacts()
+		if spec.Script.Definitions != "" { // The command that resumes the job asks for them.
+			kept.Script.Definitions = "--\n"
+		}
 		if table := spec.Script.Facts[sqljob.MaintainsFact]; table != "" {
 			kept.Script.Facts[sqljob.MaintainsFact] = table
 		}

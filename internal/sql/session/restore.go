@@ -17,7 +17,7 @@ const snapshotPatience = 10 * time.Second
 
 // CheckSnapshots refuses a script that would start a job from another snapshot than its own. It is for a client that
 // is about to run the whole script. A worker must not call it, because its job may be older than these rules.
-func (p *Plan) CheckSnapshots(ctx context.Context) error {
+func (p *Plan) CheckSnapshots(ctx context.Context, isEmbedded bool) error {
 	var inserts []*Job
 	for _, j := range p.Jobs() {
 		if !j.Query {
@@ -27,9 +27,18 @@ func (p *Plan) CheckSnapshots(ctx context.Context) error {
 	given := p.snapshotIn(p.initial)
 	if given != "" && len(inserts) > 0 && len(p.startingFrom(given, inserts)) == 0 {
 		return p.explained(syntax.Errorf(inserts[0].at, "this job would not start from %s, which the command names, "+
-			"because a SET of %s replaces that: remove the SET", given, conf.ExecutionStateRecoveryPath.Key))
+			"because a SET of %s replaces that: use a script without that SET, and with only the INSERT of the job "+
+			"to resume", given, conf.ExecutionStateRecoveryPath.Key))
 	}
+	resuming := map[string]bool{} // An embedded job finds its directory by its name.
 	for _, j := range inserts {
+		if isEmbedded && conf.ExecutionStateRecoveryResume.In(j.Settings) {
+			if resuming[j.Name] {
+				return p.explained(syntax.Errorf(j.at, "an earlier job is also named %q, and would resume from this "+
+					"one's state: use a statement set, or SET 'pipeline.name' before this INSERT", j.Name))
+			}
+			resuming[j.Name] = true
+		}
 		snapshot := p.snapshotIn(j.Settings)
 		if snapshot == "" {
 			continue
@@ -72,20 +81,21 @@ func (p *Plan) checkShared(ctx context.Context, snapshot string, jobs []*Job) er
 		return syntax.Errorf(jobs[1].at, "%d jobs would start from %s, and it is not known which of them has taken "+
 			"it (%v): %s", len(jobs), snapshot, err, remedy)
 	}
-	unclaimed := map[string]bool{}
+	stored := map[string]bool{}
 	for _, v := range meta.GetVertices() {
 		for _, op := range v.GetOperators() {
-			unclaimed[op.GetUid()] = true
+			stored[op.GetUid()] = true
 		}
 	}
+	var uids identity.UIDs // It numbers the sinks of one table, as for a statement set.
 	for _, j := range jobs {
-		before := len(unclaimed)
+		hasSink := false
 		for _, o := range j.planned.outputs {
-			delete(unclaimed, new(identity.UIDs).SinkUID(o.Table))
+			hasSink = stored[uids.SinkUID(o.Table)] || hasSink
 		}
-		if len(unclaimed) == before {
-			return syntax.Errorf(j.at, "%d jobs would start from %s, but it is not a snapshot of this one, which "+
-				"would skip or repeat rows: %s", len(jobs), snapshot, remedy)
+		if !hasSink {
+			return syntax.Errorf(j.at, "%d jobs would start from %s, but not all of them have taken it, so rows "+
+				"would be skipped or repeated: %s", len(jobs), snapshot, remedy)
 		}
 	}
 	return nil
