@@ -99,12 +99,12 @@ func (a *app) cancelWithSavepoint(ctx context.Context, args []string, detached b
 		return failed(id, err)
 	}
 	ending, err := a.awaitCancel(ctx, client, id, detached)
+	if err == nil && !detached { // Scripts take the path from the last line.
+		a.sayHowToResume(ctx, a.err, client, id)
+	}
 	a.say("%s Savepoint stored in %s.", ending, printable(done.Location))
 	if err != nil {
 		return err
-	}
-	if !detached {
-		a.sayHowToResume(ctx, a.err, client, id)
 	}
 	return a.outcome(outcome{Job: id, Savepoint: done.Location})
 }

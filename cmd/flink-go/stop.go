@@ -74,10 +74,10 @@ func (a *app) stop(ctx context.Context, id core.JobID, r rest.StopRequest, detac
 	if err != nil {
 		return failed(err)
 	}
-	a.say("Savepoint completed. Path: %s", printable(done.Location))
-	if !r.Drain { // Scripts take the path from the last line of standard output.
+	if !r.Drain { // Scripts take the path from the last line, also with standard error mixed in.
 		a.sayHowToResume(ctx, a.err, client, id)
 	}
+	a.say("Savepoint completed. Path: %s", printable(done.Location))
 	return a.outcome(outcome{Job: id, Savepoint: done.Location})
 }
 

@@ -93,6 +93,9 @@ func TestCommandOfClusterStopResumesAnInput(t *testing.T) {
 func TestCommandOfStopResumesAnInput(t *testing.T) {
 	s, client, _ := startShop(t)
 	out := s.run("stop", "-p", s.dir+"/savepoints", "leaderboard")
+	if !regexp.MustCompile(`Path: \S+\n$`).MatchString(out) {
+		t.Error("the output does not end with the path of the savepoint")
+	}
 	advice := regexp.MustCompile(`flink-go run (-s .*) <program>`).FindStringSubmatch(out)[1]
 	s.run(strings.Fields("run -d " + advice + " " + s.example)...)
 	orders, spent := openShop(t, client)
