@@ -35,13 +35,14 @@ func newCancel(a *app) *cobra.Command {
 			if err := client.Cancel(c.Context(), id); err != nil {
 				return err
 			}
+			canceled := outcome{Job: id}
 			if ending, err := a.awaitCancel(c.Context(), client, id, detached); err != nil {
 				return err
 			} else if !detached {
 				a.say("%s", ending)
-				a.sayHowToResume(c.Context(), a.out, client, id)
+				canceled.ResumeFrom = a.sayHowToResume(c.Context(), a.out, client, id)
 			}
-			return a.outcome(outcome{Job: id})
+			return a.outcome(canceled)
 		},
 	}
 	c.Flags().BoolVarP(&savepoint, "withSavepoint", "s", false, "take a savepoint first, in the directory that may follow (deprecated: use stop)")

@@ -70,6 +70,9 @@ func newClusterStart(a *app) *cobra.Command {
 			case t != "":
 				return a.hostedStart(c.Context(), t, taskManagers, slots, asJSON)
 			}
+			if err := a.anchorStorageDirs(); err != nil {
+				return err
+			}
 			sized := slices.ContainsFunc([]string{"jobmanagers", "taskmanagers", "slots"}, c.Flags().Changed)
 			l := a.continuedCluster()
 			if l != nil {
@@ -163,6 +166,7 @@ func (a *app) clusterStart(ctx context.Context, jobManagers, taskManagers, slots
 	for _, w := range c.Warnings() {
 		_, _ = fmt.Fprintln(a.err, "warning:", w)
 	}
+	a.warnOfRelativeDirs(c)
 	o, err := a.localOptions(c)
 	if err != nil {
 		return err

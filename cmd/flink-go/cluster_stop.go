@@ -91,6 +91,8 @@ type stopped struct {
 	Stopped bool       `json:"stopped"`
 	Jobs    []endedJob `json:"jobs,omitempty"`
 	Catalog string     `json:"catalog,omitempty"` // the file that has the definitions of the deleted catalog
+	// JobsKept says that the next cluster recovers the jobs, so they must not be resumed by hand.
+	JobsKept bool `json:"jobs-kept,omitempty"`
 	// Resources are what its tables have in outside systems.
 	Resources []string `json:"resources,omitempty"`
 }
@@ -103,7 +105,7 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 	var ended stopped
 	var ending *cluster.Local // a cluster that was told to shut down, and may exit before it is signaled
 	var running string
-	var isKept bool // The next cluster may recover the jobs.
+	var areListed, areEnded bool // The jobs are neither if no JobManager runs.
 	found, err := cluster.FindLocal(c)
 	if err == nil {
 		running = runningDaemons(found)
@@ -112,9 +114,14 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 		if ended, err = a.endJobs(ctx, c, found.REST(), savepoint, target); err != nil {
 			return err
 		}
-		ending, isKept = a.endForGood(ctx, c, found)
-	} else if err == nil && savepoint {
+		ending, areEnded = a.endForGood(ctx, c, found)
+		areListed = true
+	} else if found != nil && savepoint {
 		return errors.New("no JobManager is running to take savepoints: run cluster start first, or omit --savepoint")
+	}
+	isKept := found != nil && !areEnded && a.keepsRegistry(found)
+	if isKept && a.separateRegistry(found) != "" {
+		return a.haltForRegistry(c, found, asJSON)
 	}
 	l, err := cluster.StopLocal(c)
 	if err != nil && core.KindOf(err) != core.NotFound {
@@ -127,20 +134,27 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 		}
 	}
 	a.findNewerCheckpoints(ctx, ended.Jobs)
-	if !isKept {
+	if areEnded {
 		a.releaseFolders(ctx, ended.Jobs)
 	}
-	ended.Stopped = !gone
+	ended.Stopped, ended.JobsKept = !gone, isKept
 	switch {
 	case asJSON:
 		return printJSON(a.out, ended)
 	case gone && l == nil:
 		a.say("No cluster to stop on this machine.")
 	case gone:
-		a.say("The cluster had ended already; its files are removed. Any jobs that it had must be resumed by hand, " +
-			"each from the last checkpoint in its folder of the checkpoint directory.")
+		a.say("The cluster had ended already; its files are removed.")
 	default:
 		a.say("Stopped %s.", running)
+	}
+	if isKept {
+		a.say("Its registry is kept, so the next cluster with the same settings recovers its jobs. Do not resume " +
+			"them by hand. To end them, start that cluster and stop it again.")
+		return nil
+	} else if l != nil && !areListed {
+		a.say("Any jobs that it had must be resumed by hand, each from the last checkpoint in its folder of the " +
+			"checkpoint directory.")
 	}
 	if l != nil {
 		a.sayClusterSettings(l)
@@ -364,46 +378,4 @@ func runningDaemons(l *cluster.Local) string {
 		jobManagers = fmt.Sprintf("the JobManager (pid %d)", l.JobManagers[0].PID)
 	}
 	return counted(l.Running(), "TaskManager") + " and " + jobManagers
-}
-
-// settingsOf returns a function that compares a setting of the JobManager with a value.
-func settingsOf(ctx context.Context, client *rest.Client) func(o conf.Option[string], value string) bool {
-	entries, _ := client.JobManagerConfig(ctx) // One that does not answer cannot end its jobs either.
-	return func(o conf.Option[string], value string) bool {
-		return slices.ContainsFunc(entries, func(e rest.ConfigEntry) bool {
-			return e.Key == o.Key && strings.EqualFold(e.Value, value)
-		})
-	}
-}
-
-// outlivesJobManagers tells whether a cluster keeps jobs in a storage directory, or TaskManagers of its driver running,
-// when its JobManagers are only signaled.
-func outlivesJobManagers(ctx context.Context, client *rest.Client) bool {
-	is := settingsOf(ctx, client)
-	return is(conf.HighAvailabilityType, "storage") ||
-		is(conf.HighAvailabilityType, "raft") && is(conf.ResourceManagerDriver, "process")
-}
-
-// endForGood has the JobManager drop the jobs of a cluster whose directory outlives it, so that the next cluster does
-// not recover them. It returns l if the cluster is shutting down as a result, and whether the jobs may be kept.
-func (a *app) endForGood(ctx context.Context, c *conf.Config, l *cluster.Local) (_ *cluster.Local, isKept bool) {
-	client, err := a.connect(c, l.REST())
-	if err != nil {
-		return nil, true
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, endPatience)
-	defer cancel()
-	if l.WorkDir != "" && conf.RaftDir.Get(c) == "" && !outlivesJobManagers(ctx, client) {
-		return nil, false
-	}
-	removed := !slices.ContainsFunc(l.JobManagers, func(j cluster.LocalJobManager) bool { return len(j.Dirs) == 0 })
-	err = client.ShutDownCluster(ctx)
-	if err != nil && !removed {
-		_, _ = fmt.Fprintf(a.err, "warning: the jobs of the cluster are kept in %s: %v\n", c.WorkingDir(), err)
-	}
-	if err != nil {
-		return nil, !removed
-	}
-	return l, false
 }

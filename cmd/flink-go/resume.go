@@ -17,18 +17,15 @@ import (
 	"github.com/flink-go/flink-go/core"
 	"github.com/flink-go/flink-go/internal/client/sqlcluster"
 	"github.com/flink-go/flink-go/internal/control/change"
-	"github.com/flink-go/flink-go/internal/control/jobfolder"
-	"github.com/flink-go/flink-go/internal/control/locations"
 	"github.com/flink-go/flink-go/internal/control/shipped"
-	"github.com/flink-go/flink-go/runtime/checkpoint"
-	"github.com/flink-go/flink-go/runtime/checkpoint/storage/all"
 	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
 var notInVariable = regexp.MustCompile(`\W`)
 
-// sayHowToResume names the snapshot that a job has left. It says nothing if the cluster has ended with the job.
-func (a *app) sayHowToResume(ctx context.Context, to io.Writer, client *rest.Client, id core.JobID) {
+// sayHowToResume names and returns the snapshot that a job has left. It says nothing if the cluster has ended with the
+// job.
+func (a *app) sayHowToResume(ctx context.Context, to io.Writer, client *rest.Client, id core.JobID) string {
 	const patience = 2 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -42,6 +39,7 @@ func (a *app) sayHowToResume(ctx context.Context, to io.Writer, client *rest.Cli
 			"job, end it with flink-go stop, or start it with -D %s=RETAIN_ON_CANCELLATION.\n",
 			conf.ExecutionCheckpointingRetention.Key)
 	}
+	return e.ResumeFrom
 }
 
 // hasDiscardedState reports whether a job that cannot be resumed was canceled after a checkpoint.
@@ -127,7 +125,7 @@ func optionsOf(program *rest.JobProgram) (options []string) {
 }
 
 // inheritedPrefixes begin the keys that a job takes from its cluster, and not only from its client.
-var inheritedPrefixes = []string{"state.", "execution.checkpointing.", "restart-strategy."}
+var inheritedPrefixes = []string{"state.", "savepoints.state.", "execution.checkpointing.", "restart-strategy"}
 
 // sayClusterSettings names what the jobs of a stopped cluster have inherited from its -D options. Their own commands
 // lack that, and would run with another checkpoint directory, or without checkpoints.
@@ -135,7 +133,6 @@ func (a *app) sayClusterSettings(l *cluster.Local) {
 	inherited := rest.JobProgram{Settings: map[string]string{}}
 	for _, define := range latestDefines(l.Defines) {
 		key, value, _ := strings.Cut(define, "=")
-		key = locations.CurrentKey(key)
 		switch {
 		case !slices.ContainsFunc(inheritedPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }):
 		case shipped.Withheld(key, value):
@@ -148,24 +145,5 @@ func (a *app) sayClusterSettings(l *cluster.Local) {
 	if options != nil {
 		a.say("Its jobs had settings from the cluster. Before you resume one, start the next cluster with these, "+
 			"besides your other options:\n  flink-go cluster start %s", strings.Join(options, " "))
-	}
-}
-
-// releaseFolders deletes the marks of jobs that have ended with their cluster. A JobManager that is only signaled keeps
-// them for the next leader, and a mark keeps a new job from continuing a pushed input.
-func (a *app) releaseFolders(ctx context.Context, jobs []endedJob) {
-	registry := all.Registry()
-	defer func() { _ = registry.Close() }() // Each deletion has reported its own error.
-	for _, job := range jobs {
-		if job.checkpoint == "" {
-			continue
-		}
-		folder, err := registry.Open(ctx, checkpoint.Below(job.checkpoint, ".."))
-		if err == nil {
-			err = folder.Delete(ctx, jobfolder.Mark)
-		}
-		if err != nil {
-			_, _ = fmt.Fprintf(a.err, "warning: job %s still looks as if it ran: %v\n", job.ID, err)
-		}
 	}
 }

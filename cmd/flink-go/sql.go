@@ -203,6 +203,7 @@ func (s *sqlClient) runScript(ctx context.Context, script session.Script) error 
 	s.last = plan
 	var output sqlOutput // of the latest statement that has rows
 	var written []string // the names of the INSERTs that have started or finished
+	var failed string    // the name of an INSERT that has returned an error
 	o := session.Options{
 		Results: func(h session.Header) session.ResultWriter {
 			output = s.output(h)
@@ -215,6 +216,8 @@ func (s *sqlClient) runScript(ctx context.Context, script session.Script) error 
 			}
 			if err == nil && !j.Query {
 				written = append(written, j.Name)
+			} else if !j.Query {
+				failed = j.Name
 			}
 			return err
 		},
@@ -224,10 +227,19 @@ func (s *sqlClient) runScript(ctx context.Context, script session.Script) error 
 	}
 	err = plan.Run(ctx, o)
 	if err != nil && written != nil {
-		s.warn(fmt.Sprintf("the script has not reached its end, but its jobs %q run or have finished. Remove their "+
-			"INSERTs before you run it again, or they write their rows twice", written))
+		s.warn(earlyEnd(written, failed))
 	}
 	return err
+}
+
+// earlyEnd says what a rerun of an unfinished script would write twice. failed is "" if no INSERT has ended it.
+func earlyEnd(written []string, failed string) string {
+	text := fmt.Sprintf("the script has not reached its end, but its jobs %q run or have finished. Remove their "+
+		"INSERTs before you run it again, or they write their rows twice", written)
+	if failed != "" {
+		text += fmt.Sprintf(". If the job %q has started, it may have written rows too", failed)
+	}
+	return text
 }
 
 // check finds what would keep a script from running on a cluster. That is only a warning if it runs in this process.

@@ -45,8 +45,8 @@ type sqlCluster struct {
 	target target
 	client *rest.Client
 
-	changes           sqlcluster.Changes
-	warned, knowsZone bool
+	changes                          sqlcluster.Changes
+	warned, knowsZone, knowsSettings bool
 }
 
 // check precedes the first job of a script, so that nothing is submitted if a later one cannot be.
@@ -61,6 +61,7 @@ func (c *sqlCluster) check(ctx context.Context, plan *session.Plan, warn func(st
 		}
 		c.warnOfZone(ctx, j, warn)
 	}
+	c.warnOfClusterSettings(ctx, plan, warn)
 	return nil
 }
 

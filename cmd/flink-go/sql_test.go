@@ -52,6 +52,8 @@ func TestSQL(t *testing.T) {
 			errOut: `also named "insert-into_t"`, code: exitFailure},
 		{args: []string{"-e", insert + "SET 'execution.state-recovery.path' = '/none'; INSERT INTO t VALUES (2)"},
 			errOut: `its jobs ["insert-into_t"] run or have finished`, code: exitFailure},
+		{args: []string{"-e", insert + "SET 'pipeline.name' = 'b'; SET 'execution.state-recovery.path' = '/none'; " +
+			"INSERT INTO t VALUES (2)"}, errOut: `If the job "b" has started, it may have written`, code: exitFailure},
 		{args: []string{"-e", "SHOW JOBS"}, errOut: "SHOW JOBS needs a cluster", code: exitFailure},
 		{args: []string{"-e", "STOP JOB 'a' WITH DRAIN"}, errOut: "needs WITH SAVEPOINT", code: exitFailure},
 		{args: []string{"--format", "xml", "-e", count}, errOut: "unknown --format", code: exitUsage},

@@ -67,6 +67,7 @@ type outcome struct {
 	Trigger     string     `json:"trigger,omitempty"` // of what goes on, if nobody waits for it
 	Savepoint   string     `json:"savepoint,omitempty"`
 	Checkpoint  int64      `json:"checkpoint,omitempty"`
+	ResumeFrom  string     `json:"resume-from,omitempty"`
 	Parallelism int        `json:"parallelism,omitempty"`
 	Member      string     `json:"member,omitempty"`     // of the registry
 	Subscriber  string     `json:"subscriber,omitempty"` // that was forgotten

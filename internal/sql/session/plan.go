@@ -341,6 +341,13 @@ func (p *Plan) Jobs() (jobs []*Job) {
 // ChangesCatalog reports whether a statement of the script changes the cluster's catalog.
 func (p *Plan) ChangesCatalog() bool { return p.changes > 0 }
 
+// Sets reports whether the session has its own value for a key, from its start or from a SET.
+func (p *Plan) Sets(key string) bool {
+	_, isInitial := p.initial[key]
+	_, isSet := p.settings[key]
+	return isInitial || isSet
+}
+
 // Next returns a script without text, with which the session continues after this one.
 func (p *Plan) Next() Script {
 	return Script{Definitions: strings.Join(p.defined, ""), Facts: p.definedFacts}

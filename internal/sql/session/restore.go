@@ -3,10 +3,13 @@ package session
 import (
 	"context"
 	"fmt"
+	"net/url"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/internal/control/jobfolder"
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
@@ -15,8 +18,9 @@ import (
 // snapshotPatience limits the reading of a snapshot's metadata.
 const snapshotPatience = 10 * time.Second
 
-// CheckSnapshots refuses a script that would start a job from another snapshot than its own. It is for a client that
-// is about to run the whole script. A worker must not call it, because its job may be older than these rules.
+// CheckSnapshots refuses a script whose jobs would share one job's snapshot, or ignore the one that the command names.
+// It is for a client that is about to run the whole script. A worker must not call it, because its job may be older
+// than these rules.
 func (p *Plan) CheckSnapshots(ctx context.Context, isEmbedded bool) error {
 	var inserts []*Job
 	for _, j := range p.Jobs() {
@@ -59,10 +63,19 @@ func (p *Plan) snapshotIn(settings map[string]string) string {
 	if path == "" {
 		return ""
 	}
-	if clean, err := p.storage.Clean(path); err == nil { // Otherwise the job reports the error.
-		return clean
+	clean, err := p.storage.Clean(path)
+	if err != nil { // The job reports the error.
+		return path
 	}
-	return path
+	if folder, name, err := p.storage.Split(clean); err == nil && name == checkpoint.MetadataName {
+		clean = folder
+	}
+	if jobfolder.IsPath(clean) {
+		if target, err := filepath.EvalSymlinks(jobfolder.Shown(clean)); err == nil {
+			return (&url.URL{Scheme: "file", Path: target}).String()
+		}
+	}
+	return clean
 }
 
 func (p *Plan) startingFrom(snapshot string, jobs []*Job) []*Job {
