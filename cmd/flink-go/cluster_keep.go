@@ -23,7 +23,7 @@ func (a *app) clusterHalt(ctx context.Context, asJSON bool) error {
 	if l == nil { // That says why there is none.
 		return a.clusterStop(ctx, false, "", asJSON)
 	}
-	var ended stopped
+	ended := stopped{JobsUnknown: true}
 	if l.JobManagersRun() > 0 { // A later stop without --keep could not save the definitions any more.
 		if ended, err = a.endJobs(ctx, c, l.REST(), false, ""); err != nil {
 			return err
@@ -33,12 +33,12 @@ func (a *app) clusterHalt(ctx context.Context, asJSON bool) error {
 	if err := l.Halt(c); err != nil {
 		return err
 	}
-	if ended.Stopped = true; asJSON {
+	ended.Stopped, ended.JobsKept = true, true
+	if asJSON {
 		a.findNewerCheckpoints(ctx, ended.Jobs)
 		return printJSON(a.out, ended)
 	}
-	a.say("Stopped the cluster. Its catalog and %s are kept in %s.\nflink-go cluster start continues with them, and "+
-		"flink-go cluster stop deletes them.", counted(len(ended.Jobs), "job"), cmp.Or(l.WorkDir, c.WorkingDir()))
+	a.sayKept(c, l, ended)
 	for _, job := range ended.Jobs {
 		if job.ResumeFrom == "" && !job.isTable {
 			a.say("Job %s (%s) has no checkpoint, and will start without state.", job.ID, printable(job.Name))
@@ -49,6 +49,23 @@ func (a *app) clusterHalt(ctx context.Context, asJSON bool) error {
 	}
 	a.printResources(ended)
 	return nil
+}
+
+// sayKept says where a halted cluster is, and how it continues or ends.
+func (a *app) sayKept(c *conf.Config, l *cluster.Local, ended stopped) {
+	jobs, toDelete := counted(len(ended.Jobs), "job"), "flink-go cluster stop deletes them"
+	if ended.JobsUnknown {
+		jobs = "any jobs that it had"
+	}
+	if a.keepsRegistry(l) {
+		toDelete = "flink-go cluster stop can delete them only while the cluster runs"
+	}
+	started, err := a.configOf(l)
+	if err != nil {
+		started = c
+	}
+	a.say("Stopped the cluster. Its catalog and %s are kept in %s.\nflink-go cluster start continues with them, and %s.",
+		jobs, cmp.Or(l.WorkDir, started.WorkingDir()), toDelete)
 }
 
 // hasOtherTaskManagers reports whether a cluster has some that do not end with its own processes.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/internal/control/jobfolder"
+	"github.com/flink-go/flink-go/runtime/cluster"
 )
 
 // storageDirs may be paths or URLs. The processes of a cluster resolve a relative path from the root directory.
@@ -28,7 +31,8 @@ func (a *app) anchorStorageDirs() error {
 		isStorage := slices.ContainsFunc(storageDirs, func(o conf.Option[string]) bool {
 			return o.Key == key || slices.Contains(o.Older, key)
 		})
-		if !isStorage || !isRelativePath(dir) {
+		isMistyped := strings.HasPrefix(dir, "~") || strings.HasPrefix(dir, "file:") // It gets the warning.
+		if !isStorage || !isRelativePath(dir) || isMistyped {
 			continue
 		}
 		if _, err := os.Lstat(filepath.Join("/", dir)); !os.IsNotExist(err) {
@@ -47,9 +51,21 @@ func (a *app) anchorStorageDirs() error {
 // not depend on where the cluster is started.
 func (a *app) warnOfRelativeDirs(c *conf.Config) {
 	for _, o := range storageDirs {
-		if dir := o.Get(c); isRelativePath(dir) {
+		dir := o.Get(c)
+		if isRelativePath(dir) {
 			_, _ = fmt.Fprintf(a.err, "warning: the cluster takes the relative %s for %s: write an absolute path\n",
 				o.Key, printable(filepath.Join("/", dir)))
 		}
 	}
+}
+
+// checkpointDirOf names the directory in which the jobs of a cluster have their checkpoints, unless they chose another.
+func (a *app) checkpointDirOf(l *cluster.Local) string {
+	c, err := a.configOf(l)
+	if err != nil {
+		return "the checkpoint directory"
+	}
+	own := filepath.Join(cmp.Or(l.WorkDir, c.WorkingDir()), "checkpoints")
+	return printable(jobfolder.Shown(cmp.Or(conf.ExecutionCheckpointingDir.Get(c), own))) +
+		", or of the checkpoint directory that the job has set"
 }

@@ -53,7 +53,7 @@ func (a *app) haltForRegistry(c *conf.Config, l *cluster.Local, asJSON bool) err
 		return err
 	}
 	if asJSON {
-		return printJSON(a.out, stopped{Stopped: true, JobsKept: true})
+		return printJSON(a.out, stopped{Stopped: true, JobsKept: true, JobsUnknown: true})
 	}
 	a.say("Stopped the cluster, but no JobManager has ended its jobs, so they are kept. flink-go cluster start "+
 		"continues with them: do not resume them by hand. To end them, start the cluster and stop it again. If it "+

@@ -93,6 +93,8 @@ type stopped struct {
 	Catalog string     `json:"catalog,omitempty"` // the file that has the definitions of the deleted catalog
 	// JobsKept says that the next cluster recovers the jobs, so they must not be resumed by hand.
 	JobsKept bool `json:"jobs-kept,omitempty"`
+	// JobsUnknown says that no JobManager has listed the jobs, so there may be more than Jobs has.
+	JobsUnknown bool `json:"jobs-unknown,omitempty"`
 	// Resources are what its tables have in outside systems.
 	Resources []string `json:"resources,omitempty"`
 }
@@ -105,8 +107,9 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 	var ended stopped
 	var ending *cluster.Local // a cluster that was told to shut down, and may exit before it is signaled
 	var running string
-	var areListed, areEnded bool // The jobs are neither if no JobManager runs.
+	var areEnded bool // The jobs do not run again.
 	found, err := cluster.FindLocal(c)
+	ended.JobsUnknown = found != nil
 	if err == nil {
 		running = runningDaemons(found)
 	}
@@ -115,7 +118,6 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 			return err
 		}
 		ending, areEnded = a.endForGood(ctx, c, found)
-		areListed = true
 	} else if found != nil && savepoint {
 		return errors.New("no JobManager is running to take savepoints: run cluster start first, or omit --savepoint")
 	}
@@ -149,12 +151,12 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 		a.say("Stopped %s.", running)
 	}
 	if isKept {
-		a.say("Its registry is kept, so the next cluster with the same settings recovers its jobs. Do not resume " +
-			"them by hand. To end them, start that cluster and stop it again.")
+		a.say("Its registry is kept, so the next cluster with the same settings recovers its jobs. Do not resume "+
+			"them by hand. To end them, start that cluster and stop it again:\n  %s", startCommand(found.Defines))
 		return nil
-	} else if l != nil && !areListed {
-		a.say("Any jobs that it had must be resumed by hand, each from the last checkpoint in its folder of the " +
-			"checkpoint directory.")
+	} else if l != nil && ended.JobsUnknown {
+		a.say("Any jobs that it had must be resumed by hand, each from the last checkpoint in its folder of %s.",
+			a.checkpointDirOf(l))
 	}
 	if l != nil {
 		a.sayClusterSettings(l)
@@ -182,12 +184,15 @@ func (a *app) endJobs(
 		if err != nil {
 			_, _ = fmt.Fprintf(a.err, "warning: cannot list the running jobs: %v\n", err)
 		}
-		return a.withCatalog(c, jobs, tables), nil
-	}
-	if err == nil {
-		err = a.stopWithSavepoints(ctx, client, jobs, target)
+		ended := a.withCatalog(c, jobs, tables)
+		ended.JobsUnknown = err != nil
+		return ended, nil
 	}
 	if err != nil {
+		return stopped{}, fmt.Errorf("the JobManager does not list its jobs: %w\nThe cluster keeps running. Retry, "+
+			"or omit --savepoint", err)
+	}
+	if err := a.stopWithSavepoints(ctx, client, jobs, target); err != nil {
 		a.printEnded(stopped{Jobs: slices.DeleteFunc(jobs, func(j endedJob) bool { return !j.stopped })})
 		return stopped{}, fmt.Errorf("%w\nThe cluster keeps running. Retry, cancel the job, or omit --savepoint", err)
 	}

@@ -61,6 +61,7 @@ func newExplain(a *app) *cobra.Command {
 			if e.ResumeFrom != "" {
 				a.say("Resume it with:\n  %s", a.howToResume(c.Context(), client, id, &e))
 			}
+			a.sayEarlierJob(c.Context(), client, args[0], id)
 			if e.Application != nil {
 				a.say("%s", describeApplication(e.Application))
 			}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -40,6 +41,27 @@ func (a *app) sayHowToResume(ctx context.Context, to io.Writer, client *rest.Cli
 			conf.ExecutionCheckpointingRetention.Key)
 	}
 	return e.ResumeFrom
+}
+
+// sayEarlierJob points from a failed job to the last job of its name that has completed a checkpoint or a savepoint. A
+// name means the latest job, which may be only a refused attempt to resume that one.
+func (a *app) sayEarlierJob(ctx context.Context, client *rest.Client, name string, id core.JobID) {
+	jobs, _ := client.JobsOverview(ctx) // Without them, there is only no hint.
+	jobs = slices.DeleteFunc(jobs, func(j rest.JobOverview) bool { return j.Name != name })
+	slices.SortFunc(jobs, func(a, b rest.JobOverview) int { return cmp.Compare(b.StartTime, a.StartTime) })
+	if len(jobs) < 2 || jobs[0].ID != id || jobs[0].State != core.JobFailed {
+		return
+	}
+	for _, j := range jobs {
+		c, err := client.Checkpoints(ctx, j.ID)
+		if err != nil || c.Latest.Completed == nil && c.Latest.Savepoint == nil {
+			continue
+		}
+		if j.ID != id {
+			a.say("An earlier job of this name has taken the last snapshot. See flink-go explain %s.", j.ID)
+		}
+		return
+	}
 }
 
 // hasDiscardedState reports whether a job that cannot be resumed was canceled after a checkpoint.
@@ -130,20 +152,26 @@ var inheritedPrefixes = []string{"state.", "savepoints.state.", "execution.check
 // sayClusterSettings names what the jobs of a stopped cluster have inherited from its -D options. Their own commands
 // lack that, and would run with another checkpoint directory, or without checkpoints.
 func (a *app) sayClusterSettings(l *cluster.Local) {
-	inherited := rest.JobProgram{Settings: map[string]string{}}
-	for _, define := range latestDefines(l.Defines) {
+	inherited := slices.DeleteFunc(slices.Clone(l.Defines), func(define string) bool {
+		hasPrefix := func(prefix string) bool { return strings.HasPrefix(define, prefix) }
+		return !slices.ContainsFunc(inheritedPrefixes, hasPrefix)
+	})
+	if len(inherited) > 0 {
+		a.say("Its jobs had settings from the cluster. Before you resume one, start the next cluster with these, "+
+			"besides your other options:\n  %s", startCommand(inherited))
+	}
+}
+
+// startCommand starts a cluster with some -D settings, whose secrets it does not show.
+func startCommand(defines []string) string {
+	given := rest.JobProgram{Settings: map[string]string{}}
+	for _, define := range latestDefines(defines) {
 		key, value, _ := strings.Cut(define, "=")
-		switch {
-		case !slices.ContainsFunc(inheritedPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }):
-		case shipped.Withheld(key, value):
-			inherited.Withheld = append(inherited.Withheld, key)
-		default:
-			inherited.Settings[key] = value
+		if shipped.Withheld(key, value) {
+			given.Withheld = append(given.Withheld, key)
+		} else {
+			given.Settings[key] = value
 		}
 	}
-	options := optionsOf(&inherited)
-	if options != nil {
-		a.say("Its jobs had settings from the cluster. Before you resume one, start the next cluster with these, "+
-			"besides your other options:\n  flink-go cluster start %s", strings.Join(options, " "))
-	}
+	return strings.Join(append([]string{"flink-go cluster start"}, optionsOf(&given)...), " ")
 }

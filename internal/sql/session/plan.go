@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/aggregate"
@@ -341,11 +342,13 @@ func (p *Plan) Jobs() (jobs []*Job) {
 // ChangesCatalog reports whether a statement of the script changes the cluster's catalog.
 func (p *Plan) ChangesCatalog() bool { return p.changes > 0 }
 
-// Sets reports whether the session has its own value for a key, from its start or from a SET.
+// Sets reports whether the session has a value for a key at each job of the script, or else at the script's end.
 func (p *Plan) Sets(key string) bool {
-	_, isInitial := p.initial[key]
-	_, isSet := p.settings[key]
-	return isInitial || isSet
+	jobs := p.Jobs()
+	if len(jobs) == 0 || key == conf.TableParallelism.Key { // A job has that one under another key.
+		return p.settings[key] != ""
+	}
+	return !slices.ContainsFunc(jobs, func(j *Job) bool { return j.Settings[key] == "" })
 }
 
 // Next returns a script without text, with which the session continues after this one.
