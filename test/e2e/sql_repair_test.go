@@ -78,7 +78,7 @@ func TestRefillOfBrokenJobs(t *testing.T) {
 	check := func(from string, flags ...string) []string {
 		return slices.Concat([]string{"check", "-m", rest, "--from", from}, flags, []string{s.m.Path("shares.sql")})
 	}
-	savepoint := regexp.MustCompile(`\S*/savepoint-[\w-]+`)
+	savepoint := regexp.MustCompile(`file:\S*/savepoint-[\w-]+`)
 	passed := savepoint.FindString(s.flinkGo("savepoint", "-m", rest, "shares", s.m.Path("savepoints")))
 	s.query("CREATE TABLE mark AS SELECT pg_current_wal_lsn() AS lsn; UPDATE items SET v = v + 1")
 	s.awaitRows("a savepoint", map[string]int{"t": 1}, func() map[string]int {
