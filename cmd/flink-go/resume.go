@@ -54,7 +54,10 @@ func (a *app) sayEarlierJob(ctx context.Context, client *rest.Client, name strin
 	}
 	for _, j := range jobs {
 		c, err := client.Checkpoints(ctx, j.ID)
-		if err != nil || c.Latest.Completed == nil && c.Latest.Savepoint == nil {
+		if err != nil { // This job may have the last snapshot, so an older one must not be named.
+			return
+		}
+		if c.Latest.Completed == nil && c.Latest.Savepoint == nil {
 			continue
 		}
 		if j.ID != id {
