@@ -76,7 +76,7 @@ func newClusterStart(a *app) *cobra.Command {
 			sized := slices.ContainsFunc([]string{"jobmanagers", "taskmanagers", "slots"}, c.Flags().Changed)
 			l := a.continuedCluster()
 			if l != nil {
-				a.defines = latestDefines(slices.Concat(l.Defines, a.defines))
+				a.defines = latestDefines(slices.Concat(lastingDefines(l.Defines), a.defines))
 				if n := len(l.TaskManagers); !sized && n > 0 {
 					taskManagers, slots = n, l.Slots/n
 				}
@@ -178,6 +178,9 @@ func (a *app) clusterStart(ctx context.Context, jobManagers, taskManagers, slots
 	}
 	_, _ = fmt.Fprintln(say, "Starting cluster.")
 	before := a.continuedCluster()
+	if err := a.checkRegistryIsThere(c, before); err != nil {
+		return err
+	}
 	wasKept := before != nil && before.Halted
 	l, err := cluster.StartLocal(ctx, o)
 	if err != nil {

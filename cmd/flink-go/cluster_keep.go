@@ -100,6 +100,13 @@ func (a *app) continuedCluster() *cluster.Local {
 	return l
 }
 
+// lastingDefines leaves out the permission to start empty, which counts for one start.
+func lastingDefines(all []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(define string) bool {
+		return strings.HasPrefix(define, conf.HighAvailabilityStartEmpty.Key+"=")
+	})
+}
+
 // latestDefines keeps the last setting of each key.
 func latestDefines(all []string) (latest []string) {
 	for i, define := range all {

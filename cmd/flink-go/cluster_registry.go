@@ -33,17 +33,43 @@ func (a *app) configOf(l *cluster.Local) (*conf.Config, error) {
 }
 
 // separateRegistry returns the directory of a registry that would stay when the binaries of its jobs are removed with
-// the cluster's own directory. It is "" if there is none.
+// the cluster's own directory. It is "" if there is none. A missing one may only be unmounted, so it counts until the
+// user gives it up.
 func (a *app) separateRegistry(l *cluster.Local) string {
 	c, err := a.configOf(l)
 	if err != nil || l.WorkDir == "" || removesOwnDirs(l) {
 		return ""
 	}
 	dir := conf.RaftDir.Get(c)
-	if _, err := os.Stat(dir); os.IsNotExist(err) {
+	if now, err := a.config(); err == nil && conf.HighAvailabilityStartEmpty.Get(now) && isMissingOrEmpty(dir) {
 		return ""
 	}
 	return dir
+}
+
+// isMissingOrEmpty reports whether a directory looks as it does when its disk is not mounted.
+func isMissingOrEmpty(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return os.IsNotExist(err) || err == nil && len(entries) == 0
+}
+
+// checkRegistryIsThere keeps a cluster that continues with the settings c from creating an empty registry.
+func (a *app) checkRegistryIsThere(c *conf.Config, before *cluster.Local) error {
+	if before == nil || before.JobManagersRun() > 0 || c.RecoversFromStorage() || len(c.Peers()) > 1 {
+		return nil
+	}
+	dir := conf.RaftDir.Get(c)
+	if dir == "" || a.separateRegistry(before) == "" || !isMissingOrEmpty(dir) {
+		return nil
+	}
+	return fmt.Errorf("the registry with the cluster's jobs and catalog is not in %s: bring it back, or begin "+
+		"without them with -D %s=true", printable(dir), conf.HighAvailabilityStartEmpty.Key)
+}
+
+// hasOtherMembers reports whether the JobManager of a local cluster is one of several configured Raft peers.
+func (a *app) hasOtherMembers(l *cluster.Local) bool {
+	c, err := a.configOf(l)
+	return err == nil && len(c.Peers()) > 1
 }
 
 // haltForRegistry ends only the processes of a cluster that has a separate registry, which still has its jobs.
@@ -55,10 +81,26 @@ func (a *app) haltForRegistry(c *conf.Config, l *cluster.Local, asJSON bool) err
 	if asJSON {
 		return printJSON(a.out, stopped{Stopped: true, JobsKept: true, JobsUnknown: true})
 	}
+	dir := a.separateRegistry(l)
+	giveUp := "If it cannot start, delete its registry " + printable(dir) + ", and"
+	if isMissingOrEmpty(dir) {
+		giveUp = "Its registry is not in " + printable(dir) + " now, so bring it back first. If it is lost,"
+	}
 	a.say("Stopped the cluster, but no JobManager has ended its jobs, so they are kept. flink-go cluster start "+
-		"continues with them: do not resume them by hand. To end them, start the cluster and stop it again. If it "+
-		"cannot start, delete its registry %s, and repeat this command.", printable(a.separateRegistry(l)))
+		"continues with them: do not resume them by hand. To end them, start the cluster and stop it again. %s "+
+		"repeat this command with -D %s=true.", giveUp, conf.HighAvailabilityStartEmpty.Key)
 	return nil
+}
+
+// sayRegistryKept says where the jobs of a stopped cluster continue.
+func (a *app) sayRegistryKept(l *cluster.Local, jobs []endedJob) {
+	if a.hasOtherMembers(l) {
+		a.say("The other JobManagers of the cluster keep its jobs and its catalog. Do not resume running jobs by hand.")
+	} else {
+		a.say("Its registry is kept, so the next cluster with the same settings recovers its jobs. Do not resume "+
+			"them by hand. To end them, start that cluster and stop it again:\n  %s", startCommand(l.Defines))
+	}
+	a.printEnded(stopped{Jobs: slices.DeleteFunc(jobs, func(j endedJob) bool { return !j.stopped })})
 }
 
 // removesOwnDirs reports whether each JobManager has directories that Forget removes.
@@ -95,8 +137,10 @@ func (a *app) endForGood(ctx context.Context, c *conf.Config, l *cluster.Local) 
 	ctx, cancel := context.WithTimeout(ctx, endPatience)
 	defer cancel()
 	isKept := a.keepsRegistry(l)
-	if l.WorkDir != "" && conf.RaftDir.Get(c) == "" && !isKept && !outlivesJobManagers(ctx, client) {
-		return nil, true
+	// A peer with temporary files only leaves its cluster, which goes on with the jobs.
+	isTemporary := l.WorkDir != "" && conf.RaftDir.Get(c) == ""
+	if isTemporary && (!isKept || a.hasOtherMembers(l)) && !outlivesJobManagers(ctx, client) {
+		return nil, !isKept
 	}
 	if err = client.ShutDownCluster(ctx); err == nil {
 		return l, true

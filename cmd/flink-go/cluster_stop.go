@@ -151,8 +151,7 @@ func (a *app) clusterStop(ctx context.Context, savepoint bool, target string, as
 		a.say("Stopped %s.", running)
 	}
 	if isKept {
-		a.say("Its registry is kept, so the next cluster with the same settings recovers its jobs. Do not resume "+
-			"them by hand. To end them, start that cluster and stop it again:\n  %s", startCommand(found.Defines))
+		a.sayRegistryKept(found, ended.Jobs)
 		return nil
 	} else if l != nil && ended.JobsUnknown {
 		a.say("Any jobs that it had must be resumed by hand, each from the last checkpoint in its folder of %s.",
