@@ -128,7 +128,7 @@ func misbehave(what string, args []string, l net.Listener, send func(*pb.FromWor
 		fmt.Fprintln(os.Stderr, "fatal error: concurrent map writes")
 		os.Exit(2)
 	case "segv":
-		_ = syscall.Kill(os.Getpid(), syscall.SIGSEGV)
+		raise(syscall.SIGSEGV)
 		select {}
 	case "kill":
 		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
