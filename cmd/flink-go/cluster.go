@@ -178,8 +178,10 @@ func (a *app) clusterStart(ctx context.Context, jobManagers, taskManagers, slots
 	}
 	_, _ = fmt.Fprintln(say, "Starting cluster.")
 	before := a.continuedCluster()
-	if err := a.checkRegistryIsThere(c, before); err != nil {
-		return err
+	missing := missingRegistry(c, before)
+	if missing != "" && !conf.HighAvailabilityStartEmpty.Get(c) {
+		return fmt.Errorf("the registry with the cluster's jobs and catalog is not in %s: bring it back, or begin "+
+			"without them with -D %s=true", printable(missing), conf.HighAvailabilityStartEmpty.Key)
 	}
 	wasKept := before != nil && before.Halted
 	l, err := cluster.StartLocal(ctx, o)
@@ -187,6 +189,8 @@ func (a *app) clusterStart(ctx context.Context, jobManagers, taskManagers, slots
 		return err
 	}
 	switch revived := len(l.Revived) > 0; {
+	case missing != "" || before != nil && before.Ended:
+		_, _ = fmt.Fprintln(say, "The cluster begins without its earlier jobs and catalog.")
 	case wasKept && revived:
 		_, _ = fmt.Fprintln(say, "The cluster continues with its catalog and its jobs.")
 	case wasKept:

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -18,11 +19,14 @@ import (
 // keepsRegistry reports whether a cluster's registry outlives the files that cluster stop removes, so that its jobs are
 // recovered. It needs no answer from a JobManager. If the settings cannot be loaded, the registry may be kept.
 func (a *app) keepsRegistry(l *cluster.Local) bool {
+	if l.Ended {
+		return false
+	}
 	c, err := a.configOf(l)
 	if err != nil || c.RecoversFromStorage() || len(c.Peers()) > 1 {
 		return true
 	}
-	return !removesOwnDirs(l) && (l.WorkDir == "" || a.separateRegistry(l) != "")
+	return l.WorkDir == "" && !removesOwnDirs(l) || a.separateRegistry(l) != ""
 }
 
 // configOf returns the configuration with which a cluster was started.
@@ -37,33 +41,40 @@ func (a *app) configOf(l *cluster.Local) (*conf.Config, error) {
 // user gives it up.
 func (a *app) separateRegistry(l *cluster.Local) string {
 	c, err := a.configOf(l)
-	if err != nil || l.WorkDir == "" || removesOwnDirs(l) {
+	if err != nil {
 		return ""
 	}
-	dir := conf.RaftDir.Get(c)
-	if now, err := a.config(); err == nil && conf.HighAvailabilityStartEmpty.Get(now) && isMissingOrEmpty(dir) {
+	dir := missingRegistry(c, l)
+	if dir != "" {
+		if now, err := a.config(); err == nil && conf.HighAvailabilityStartEmpty.Get(now) {
+			return ""
+		}
+		return dir
+	}
+	if l.WorkDir == "" || removesOwnDirs(l) {
+		return ""
+	}
+	return conf.RaftDir.Get(c)
+}
+
+// missingRegistry returns the directory in which the settings c expect the registry of a cluster whose JobManagers have
+// ended, if it looks as it does when its disk is not mounted. Otherwise it returns "".
+func missingRegistry(c *conf.Config, l *cluster.Local) string {
+	if l == nil || l.Ended || l.JobManagersRun() > 0 || c.RecoversFromStorage() || len(c.Peers()) > 1 {
+		return ""
+	}
+	dir := cmp.Or(conf.RaftDir.Get(c), conf.ProcessWorkingDir.Get(c))
+	if dir == "" || !isMissingOrEmpty(dir) {
 		return ""
 	}
 	return dir
 }
 
-// isMissingOrEmpty reports whether a directory looks as it does when its disk is not mounted.
+// isMissingOrEmpty reports whether a directory is missing, a bare mount point, or a newly formatted disk.
 func isMissingOrEmpty(dir string) bool {
 	entries, err := os.ReadDir(dir)
-	return os.IsNotExist(err) || err == nil && len(entries) == 0
-}
-
-// checkRegistryIsThere keeps a cluster that continues with the settings c from creating an empty registry.
-func (a *app) checkRegistryIsThere(c *conf.Config, before *cluster.Local) error {
-	if before == nil || before.JobManagersRun() > 0 || c.RecoversFromStorage() || len(c.Peers()) > 1 {
-		return nil
-	}
-	dir := conf.RaftDir.Get(c)
-	if dir == "" || a.separateRegistry(before) == "" || !isMissingOrEmpty(dir) {
-		return nil
-	}
-	return fmt.Errorf("the registry with the cluster's jobs and catalog is not in %s: bring it back, or begin "+
-		"without them with -D %s=true", printable(dir), conf.HighAvailabilityStartEmpty.Key)
+	return os.IsNotExist(err) ||
+		err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lost+found" })
 }
 
 // hasOtherMembers reports whether the JobManager of a local cluster is one of several configured Raft peers.
@@ -95,10 +106,13 @@ func (a *app) haltForRegistry(c *conf.Config, l *cluster.Local, asJSON bool) err
 // sayRegistryKept says where the jobs of a stopped cluster continue.
 func (a *app) sayRegistryKept(l *cluster.Local, jobs []endedJob) {
 	if a.hasOtherMembers(l) {
-		a.say("The other JobManagers of the cluster keep its jobs and its catalog. Do not resume running jobs by hand.")
+		a.say("The cluster's jobs and catalog are kept as long as a JobManager has its registry, so do not resume "+
+			"running jobs by hand. If this was the last one and its files were temporary, they are gone: then resume "+
+			"each job from the last checkpoint in its folder of %s.", a.checkpointDirOf(l))
 	} else {
 		a.say("Its registry is kept, so the next cluster with the same settings recovers its jobs. Do not resume "+
-			"them by hand. To end them, start that cluster and stop it again:\n  %s", startCommand(l.Defines))
+			"them by hand. To end them, start that cluster and stop it again:\n  %s",
+			startCommand(lastingDefines(l.Defines)))
 	}
 	a.printEnded(stopped{Jobs: slices.DeleteFunc(jobs, func(j endedJob) bool { return !j.stopped })})
 }

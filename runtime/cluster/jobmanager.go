@@ -580,6 +580,9 @@ func (m *JobManager) close(ctx context.Context) error {
 	if m.service != nil {
 		errs = append(errs, m.service.Close())
 	}
+	if m.ended.Load() {
+		errs = append(errs, noteEnded(m.machine.Conf))
+	}
 	if m.raftDir != nil {
 		errs = append(errs, m.raftDir.close(m.ended.Load()))
 	}

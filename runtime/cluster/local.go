@@ -47,6 +47,8 @@ type Local struct {
 	Defines []string `json:"defines,omitempty"`
 	// Halted says that Halt has ended its processes.
 	Halted bool `json:"halted,omitempty"`
+	// Ended says that the cluster was shut down for good, and that a JobManager has deleted its registry.
+	Ended bool `json:"ended,omitempty"`
 	// TasksOutlive says that Halt has left TaskManagers running that are not among these.
 	TasksOutlive bool `json:"tasksOutlive,omitempty"`
 	// Revived lists the crashed processes that StartLocal restarted: JobManager IDs, and "TaskManagers".
@@ -111,7 +113,7 @@ func StartLocal(ctx context.Context, o LocalOptions) (*Local, error) {
 		}
 		// The state is saved even if revive fails, so that later commands find the processes that did start.
 		err := old.revive(ctx, o)
-		old.Halted = old.Halted && err != nil
+		old.Halted, old.Ended = old.Halted && err != nil, old.Ended && err != nil
 		if err := errors.Join(err, old.save(pidDir)); err != nil {
 			return nil, err
 		}
@@ -495,6 +497,17 @@ func (l *Local) Halt(c *conf.Config) error {
 	}
 	l.Halted = true
 	return errors.Join(l.save(conf.EnvPidDir.Get(c)), endAll(jobManagers), endAll(l.TaskManagers))
+}
+
+// noteEnded tells later commands that this process deletes its registry on purpose, if it is a JobManager of the local
+// cluster. They would otherwise take the missing directory for an unmounted disk.
+func noteEnded(c *conf.Config) error {
+	l, _ := FindLocal(c) // A JobManager that was started in another way finds none.
+	if l == nil || !slices.ContainsFunc(l.JobManagers, func(j LocalJobManager) bool { return j.PID == os.Getpid() }) {
+		return nil
+	}
+	l.Ended = true
+	return l.save(conf.EnvPidDir.Get(c))
 }
 
 // Forget removes the JobManagers' data from user-configured directories, after StopLocal. A JobManager leaves that data
