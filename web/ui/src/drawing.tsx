@@ -72,7 +72,8 @@ export function Drawing({ label, nodes, ways, node, over, gap = 90, selected, le
   const [zoom, setZoom] = useState(1);
   const scale = fit * zoom;
   const far = scale < legible;
-  const anchor = useRef<{ on: Point; at: Point }>(); // a point of the drawing, and where in the view it is to stay
+  // The anchor is a point of the drawing, and where in the view it is to stay.
+  const anchor = useRef<{ on: Point; at: Point }>(null);
 
   const zoomBy = (factor: number, pointer?: Point) => {
     const box = view.current!.getBoundingClientRect();
@@ -109,7 +110,7 @@ export function Drawing({ label, nodes, ways, node, over, gap = 90, selected, le
       const at = layout.nodes.get(n.id)!;
       return <g key={n.id} transform={`translate(${at.x - n.width / 2} ${at.y - n.height / 2})`}>{draw(n.id, far)}</g>;
     });
-  const height = zoom > 1 ? room.height : Math.ceil(layout.height * fit) + 2;
+  const height = (zoom > 1 ? room.height : Math.ceil(layout.height * fit) + 2) + "px";
   return (
     <div class="card drawing" onKeyDown={key} ref={frame}>
       <div class={zoom > 1 ? "view zoomed" : "view"} style={{ height }} tabIndex={0} ref={view} onWheel={wheel} onPointerMove={drag}>

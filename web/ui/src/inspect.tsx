@@ -217,7 +217,7 @@ function FlameGraph({ root, heap }: { root: FlameNode; heap?: boolean }) {
         <span class="soft found" aria-live="polite">{wanted && share(within(root))}</span>
         {top !== root && <button onClick={() => show(root)}>Show all</button>}
       </div>
-      <div class="flames card" role="tree" aria-label={`Functions by ${heap ? "memory" : "time"}; arrows move, Enter shows one alone`} ref={tree} style={{ height: depth * line + 12 }}>
+      <div class="flames card" role="tree" aria-label={`Functions by ${heap ? "memory" : "time"}; arrows move, Enter shows one alone`} ref={tree} style={{ height: depth * line + 12 + "px" }}>
         {frames.map((f, i) => {
           const text = f.node === root ? "all" : f.node.name;
           const says = `${text}: ${share(f.node.value)}`;
@@ -231,7 +231,7 @@ function FlameGraph({ root, heap }: { root: FlameNode; heap?: boolean }) {
               title={says}
               tabIndex={i === at ? 0 : -1}
               class={found(f.node) ? "match" : owner(f.node.name)}
-              style={{ left: f.left * 100 + "%", width: f.width * 100 + "%", top: f.depth * line + 6 }}
+              style={{ left: f.left * 100 + "%", width: f.width * 100 + "%", top: f.depth * line + 6 + "px" }}
               onClick={() => show(f.node)}
               onKeyDown={(e) => key(e, i)}
             >

@@ -33,7 +33,8 @@ function ranked(nodes: Sized[], ways: Ends[], cell: Size, gap: number, down: boo
   g.setGraph({ rankdir: down ? "TB" : "LR", nodesep: 28, ranksep, marginx: down ? 12 : gap / 2, marginy: 22 });
   const size = new Map(nodes.map((n) => [n.id, n]));
   nodes.forEach((n) => g.setNode(n.id, { ...cell }));
-  ways.forEach((w, k) => g.setEdge(w.from, w.to, {}, String(k)));
+  // Where no crossing decides, dagre puts the branch that it was given last first.
+  [...ways.entries()].reverse().forEach(([k, w]) => g.setEdge(w.from, w.to, {}, String(k)));
   dagre.layout(g);
   // dagre aims at the centers of nodes, so a steep way may pass behind a neighbor. From side to side it does not.
   const side = (id: string, sign: number, beyond: number): Point => {

@@ -321,7 +321,7 @@ const binary = Array.from({ length: 50 }, (_, i) => 2 ** i); // steps that are r
 // Chart draws lines over time. Its caption has the values at the pointer, or the last ones, and is also the key of the colors.
 export function Chart({ title, names, colors = palette, data, format }: { title: string; names: string[]; colors?: string[]; data: (number | null)[][]; format: (n: number) => string }) {
   const at = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot>();
+  const plot = useRef<uPlot>(null);
   const scheme = useScheme();
   const [pointed, point] = useState<number | null>();
   useEffect(() => {

@@ -63,7 +63,7 @@ function Workbench({ job, initial }: { job: string; initial: string }) {
   const [problem, fail] = useState<Error>();
   const [run, setRun] = useState<Run>();
   const [confirming, confirm] = useState<Fate>();
-  const current = useRef<AbortController>();
+  const current = useRef<AbortController>(null);
   const latest = useRef(run); // for the editor's keys, whose handler outlives this drawing
   latest.current = run;
 
