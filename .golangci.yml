@@ -79,8 +79,6 @@ linters:
   exclusions:
     generated: lax
     presets: [std-error-handling]
-    paths:
-      - _go127\.go$ # generic methods: the parser of Go 1.26 cannot read them
     rules:
       - path: ^(cmd|examples|test/e2e/programs|test/chaos)/|example_test\.go$|_e2e_test\.go$
         linters: [forbidigo]

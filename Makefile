@@ -4,7 +4,7 @@ SHELL := bash
 TOOLS     := $(CURDIR)/.cache/tools
 LINTER    := $(TOOLS)/golangci-lint
 MODULES    = $(dir $(shell git ls-files go.mod '*/go.mod'))
-GO_FILES   = $$(git ls-files '*.go' ':!*.pb.go' ':!*_go127.go')
+GO_FILES   = $$(git ls-files '*.go' ':!*.pb.go')
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 # go.mod hides this package from the pattern ./...
@@ -151,8 +151,7 @@ lint: lint-code lint-headers ## gofmt, go mod tidy and golangci-lint with go vet
 # The linter's govet has all analyzers of go vet, so go vet does not run again.
 lint-code: $(LINTER)
 	@files=$$(gofmt -l $(GO_FILES)); [ -z "$$files" ] || { echo "run make fmt:" $$files; exit 1; }
-	@# unparam also parses files for newer compilers, and complains about them on standard error.
-	export GOGC=200; exec 2> >(grep -v '_go127\.go:.* method must have no type parameters' >&2); \
+	export GOGC=200; \
 	for module in $(MODULES); do (cd $$module && go mod tidy -diff && $(LINTER) run ./...) || exit; done
 	@# The pattern ./... leaves out these two.
 	$(LINTER) run ./cmd/flink-go/_template $(GCS)

@@ -278,8 +278,8 @@ func TestNamedMember(t *testing.T) {
 	}
 	for _, f := range []*fixture{one, two} {
 		for path, want := range map[string]string{
-			"/jobmanager/log":            "written by jm2",
-			"/jobmanager/log?member=jm1": "written by jm1",
+			"/jobmanager/log":                                        "written by jm2",
+			"/jobmanager/log?member=jm1":                             "written by jm1",
 			"/v1/jobmanager/logs/jobmanager.log?offset=8&member=jm1": "by jm1",
 			"/jobmanager/log?member=jm2":                             "written by jm2",
 			"/jobmanager/metrics?member=jm1":                         "[]",

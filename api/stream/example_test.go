@@ -38,6 +38,18 @@ func Example() {
 	// not 1
 }
 
+func Example_methods() {
+	execute(func(env *stream.Env) {
+		stream.From(env, collection.Of("to be or not", "To be")).
+			FlatMap(strings.FieldsSeq).KeyBy(strings.ToLower).Count(stream.AtEnd).UID("count").To(stdio.Print)
+	})
+	// Unordered output:
+	// to 2
+	// be 2
+	// or 1
+	// not 1
+}
+
 func ExampleFrom() {
 	// A source of its own: three countdowns, one split each.
 	countdowns := stream.Source[string]{

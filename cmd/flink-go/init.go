@@ -164,7 +164,7 @@ func moduleFiles(module, source string, info *debug.BuildInfo) (map[string][]byt
 		}
 		files[name] = content
 	}
-	goMod := fmt.Sprintf("module %s\n\ngo 1.26.0\n\nrequire %s ", module, flinkGoModule)
+	goMod := fmt.Sprintf("module %s\n\ngo 1.27.0\n\nrequire %s ", module, flinkGoModule)
 	if info != nil && info.Main.Sum != "" && source == "" { // installed from a module proxy or a git URL
 		files["go.mod"] = []byte(goMod + info.Main.Version + "\n")
 		return files, nil

@@ -32,7 +32,7 @@ func main() {
 func TestSourceIsBuiltForTheCluster(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{
-		"go.mod": "module probe\n\ngo 1.26\n", "main.go": probe, "deps.go": "//go:build tools\n\npackage tools\n",
+		"go.mod": "module probe\n\ngo 1.27\n", "main.go": probe, "deps.go": "//go:build tools\n\npackage tools\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)

@@ -75,7 +75,7 @@ func documentation(t *testing.T, dir string) *doc.Package {
 	names, _ := filepath.Glob(dir + "/*.go") // The pattern is valid.
 	positions, files := token.NewFileSet(), []*ast.File{}
 	for _, name := range names {
-		if strings.HasSuffix(name, "_test.go") || strings.HasSuffix(name, "_go127.go") {
+		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		file, err := parser.ParseFile(positions, name, nil, parser.ParseComments)

@@ -18,11 +18,11 @@ var (
 	parsed    = map[string]*ast.File{}
 )
 
-// eachSyntax visits the syntax of every Go file but those that are generated or need a newer compiler.
+// eachSyntax visits the syntax of every Go file that is not generated.
 func eachSyntax(t *testing.T, visit func(path, pkg string, at func(ast.Node) token.Position, f *ast.File)) {
 	t.Helper()
 	eachGoFile(t, func(path, pkg string) {
-		if strings.HasSuffix(path, ".pb.go") || strings.HasSuffix(path, "_go127.go") {
+		if strings.HasSuffix(path, ".pb.go") {
 			return
 		}
 		if parsed[path] == nil {

@@ -15,7 +15,7 @@ type sources map[string]string
 
 func (s sources) write(t *testing.T) string {
 	t.Helper()
-	files := fstest.MapFS{"go.mod": {Data: []byte("module m\ngo 1.26\n")}}
+	files := fstest.MapFS{"go.mod": {Data: []byte("module m\ngo 1.27\n")}}
 	for dir, code := range s {
 		files[dir+"/code.go"] = &fstest.MapFile{Data: []byte("package " + path.Base(dir) + "\n" + code)}
 	}

@@ -18,9 +18,9 @@ func TestCodeForOnePlatformIsFound(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		err := os.CopyFS(dir, fstest.MapFS{
-			"m/go.mod":   {Data: []byte("module m\ngo 1.26\nrequire dep v0.0.0\nreplace dep => ../dep\n")},
+			"m/go.mod":   {Data: []byte("module m\ngo 1.27\nrequire dep v0.0.0\nreplace dep => ../dep\n")},
 			"m/doc.go":   {Data: []byte(`package m; import _ "dep"`)},
-			"dep/go.mod": {Data: []byte("module dep\ngo 1.26\n")},
+			"dep/go.mod": {Data: []byte("module dep\ngo 1.27\n")},
 			"dep/doc.go": {Data: []byte("package dep")},
 			c.file:       {Data: []byte(c.code)},
 		})

@@ -31,7 +31,7 @@ func run(args []string) error {
 	if len(args) != 1 {
 		return errors.New("usage: headers COMMIT")
 	}
-	before, after, err := git.Changed(args[0], "*.go", ":!*.pb.go", ":!*_go127.go", ":!*/testdata/*")
+	before, after, err := git.Changed(args[0], "*.go", ":!*.pb.go", ":!*/testdata/*")
 	if err != nil {
 		return err
 	}

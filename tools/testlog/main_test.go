@@ -15,7 +15,7 @@ func TestOnlyFailuresAreShownAndAllTestsAreTimed(t *testing.T) {
 	cmd := exec.Command("go", "test", "-json", "./...")
 	cmd.Dir = t.TempDir()
 	err := os.CopyFS(cmd.Dir, fstest.MapFS{
-		"go.mod":           {Data: []byte("module m\ngo 1.26\n")},
+		"go.mod":           {Data: []byte("module m\ngo 1.27\n")},
 		"good/p_test.go":   {Data: []byte(head)},
 		"bad/p_test.go":    {Data: []byte(head + `func TestBad(t *testing.T) { t.Error("wrong row") }`)},
 		"crash/p_test.go":  {Data: []byte(head + `func TestCrash(*testing.T) { go panic("crashed"); select {} }`)},

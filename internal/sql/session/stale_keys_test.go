@@ -34,7 +34,7 @@ func TestKeysThatAFailureCanLeaveBehindWarn(t *testing.T) {
 		"SELECT o.id, region FROM customers RIGHT JOIN orders o USING (cust)":                  false,
 		"SELECT id, n FROM orders JOIN counts USING (cust)":                                    false,
 		"SELECT cust, SUM(amount) FROM orders o LEFT JOIN payments USING (id) GROUP BY o.cust": false,
-		"SELECT * FROM customers": false,
+		"SELECT * FROM customers":                                                              false,
 	} {
 		wantWarning(t, sources+fmt.Sprintf(target, postgres), "INSERT INTO target "+query, warning, want)
 	}

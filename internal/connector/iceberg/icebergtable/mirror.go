@@ -60,10 +60,10 @@ func newMirrorTarget(options map[string]string) (*mirrortable.Target, error) {
 		return unfit == nil && err == nil && iceberg.CheckEvolution(was, next) == nil
 	}
 	return &mirrortable.Target{
-			Options: table, Widens: widens, ReplacesRows: true, CommitInterval: interval,
-			Partitions: func(name string) []connect.Partition { return partitions[name] },
-		}, cmp.Or(mirrortable.Only(options, "catalog.properties.*", "table.properties.*", "partition.key", intervalKey),
-			err, all.FinishAs("catalog.properties"))
+		Options: table, Widens: widens, ReplacesRows: true, CommitInterval: interval,
+		Partitions: func(name string) []connect.Partition { return partitions[name] },
+	}, cmp.Or(mirrortable.Only(options, "catalog.properties.*", "table.properties.*", "partition.key", intervalKey),
+		err, all.FinishAs("catalog.properties"))
 }
 
 // parsePartitions reads a text such as db.a:id,day(at);db.b:bucket[10](id).

@@ -1,5 +1,3 @@
-//go:build go1.27
-
 package stream
 
 import (
@@ -9,7 +7,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream/state"
 )
 
-// The verbs as methods, for compilers with type parameters on methods:
+// The common transformations are also methods, so that a pipeline reads from left to right:
 //
 //	stream.From(env, in).FlatMap(strings.FieldsSeq).KeyBy(strings.ToLower).Count().UID("count").To(stdio.Print)
 //
@@ -40,10 +38,14 @@ func (s *Stream[T]) Pick[U any](of func(*T) *U) *Stream[U] { return Pick(s, of) 
 func (s *Stream[T]) FlatMap[U any](f func(T) iter.Seq[U]) *Stream[U] { return FlatMap(s, f) }
 
 // FlatMapRef is the function FlatMapRef.
-func (s *Stream[T]) FlatMapRef[U any](f func(v *T, emit func(U)) error) *Stream[U] { return FlatMapRef(s, f) }
+func (s *Stream[T]) FlatMapRef[U any](f func(v *T, emit func(U)) error) *Stream[U] {
+	return FlatMapRef(s, f)
+}
 
 // EventTime is the function EventTime.
-func (s *Stream[T]) EventTime(strategy WatermarkStrategy[T]) *Stream[T] { return EventTime(s, strategy) }
+func (s *Stream[T]) EventTime(strategy WatermarkStrategy[T]) *Stream[T] {
+	return EventTime(s, strategy)
+}
 
 // Async is the function Async.
 func (s *Stream[T]) Async[U any](c AsyncCall[T, U]) *Stream[U] { return Async(s, c) }
@@ -55,10 +57,14 @@ func (s *Stream[T]) KeyBy[K comparable](key func(T) K) *Keyed[K, T] { return Key
 func (s *Stream[T]) KeyByRef[K comparable](key func(*T) K) *Keyed[K, T] { return KeyByRef(s, key) }
 
 // ReinterpretAsKeyed is the function ReinterpretAsKeyed.
-func (s *Stream[T]) ReinterpretAsKeyed[K comparable](key func(T) K) *Keyed[K, T] { return ReinterpretAsKeyed(s, key) }
+func (s *Stream[T]) ReinterpretAsKeyed[K comparable](key func(T) K) *Keyed[K, T] {
+	return ReinterpretAsKeyed(s, key)
+}
 
 // Process is the function Process.
-func (s *Stream[T]) Process[U any](p Processor[NoKey, T, U]) *Stream[U] { return Process[NoKey, T, U](s, p) }
+func (s *Stream[T]) Process[U any](p Processor[NoKey, T, U]) *Stream[U] {
+	return Process[NoKey, T, U](s, p)
+}
 
 // ProcessFunc is the function ProcessFunc.
 func (s *Stream[T]) ProcessFunc[U any](f func(ctx *Context[NoKey, U], v T) error) *Stream[U] {
@@ -72,7 +78,9 @@ func (s *Stream[T]) SideOutput[U any](tag OutputTag[U]) *Stream[U] { return Side
 func (s *Stream[T]) Union(more ...*Stream[T]) *Stream[T] { return Union(s, more...) }
 
 // Connect is the function Connect.
-func (s *Stream[T]) Connect[B any](second *Stream[B]) *Connected[NoKey, T, B] { return Connect[NoKey, T, B](s, second) }
+func (s *Stream[T]) Connect[B any](second *Stream[B]) *Connected[NoKey, T, B] {
+	return Connect[NoKey, T, B](s, second)
+}
 
 // Rebalance is the function Rebalance.
 func (s *Stream[T]) Rebalance() *Stream[T] { return Rebalance(s) }
@@ -93,7 +101,9 @@ func (s *Stream[T]) Global() *Stream[T] { return Global(s) }
 func (s *Stream[T]) Forward() *Stream[T] { return Forward(s) }
 
 // PartitionCustom is the function PartitionCustom.
-func (s *Stream[T]) PartitionCustom(to func(v T, subtasks int) int) *Stream[T] { return PartitionCustom(s, to) }
+func (s *Stream[T]) PartitionCustom(to func(v T, subtasks int) int) *Stream[T] {
+	return PartitionCustom(s, to)
+}
 
 // To is the function To.
 func (s *Stream[T]) To(sink Sink[T]) *StreamSink { return To(s, sink) }
@@ -108,16 +118,24 @@ func (s *Stream[T]) Discard() *StreamSink { return Discard(s) }
 func (k *Keyed[K, T]) Count(when ...When) *Stream[Pair[K, int64]] { return Count(k, when...) }
 
 // Sum is the function Sum.
-func (k *Keyed[K, T]) Sum[N Number](number func(T) N, when ...When) *Stream[Pair[K, N]] { return Sum(k, number, when...) }
+func (k *Keyed[K, T]) Sum[N Number](number func(T) N, when ...When) *Stream[Pair[K, N]] {
+	return Sum(k, number, when...)
+}
 
 // Reduce is the function Reduce.
-func (k *Keyed[K, T]) Reduce(f func(sum, v T) T, when ...When) *Stream[T] { return Reduce(k, f, when...) }
+func (k *Keyed[K, T]) Reduce(f func(sum, v T) T, when ...When) *Stream[T] {
+	return Reduce(k, f, when...)
+}
 
 // MinBy is the function MinBy.
-func (k *Keyed[K, T]) MinBy[V cmp.Ordered](value func(T) V, when ...When) *Stream[T] { return MinBy(k, value, when...) }
+func (k *Keyed[K, T]) MinBy[V cmp.Ordered](value func(T) V, when ...When) *Stream[T] {
+	return MinBy(k, value, when...)
+}
 
 // MaxBy is the function MaxBy.
-func (k *Keyed[K, T]) MaxBy[V cmp.Ordered](value func(T) V, when ...When) *Stream[T] { return MaxBy(k, value, when...) }
+func (k *Keyed[K, T]) MaxBy[V cmp.Ordered](value func(T) V, when ...When) *Stream[T] {
+	return MaxBy(k, value, when...)
+}
 
 // Distinct is the function Distinct.
 func (k *Keyed[K, T]) Distinct(options ...state.Option) *Stream[T] { return Distinct(k, options...) }
@@ -129,7 +147,9 @@ func (k *Keyed[K, T]) Earliest(options ...state.Option) *Stream[T] { return Earl
 func (k *Keyed[K, T]) Latest(when ...When) *Stream[T] { return Latest(k, when...) }
 
 // LatestBy is the function LatestBy.
-func (k *Keyed[K, T]) LatestBy[O cmp.Ordered](by func(T) O, when ...When) *Stream[T] { return LatestBy(k, by, when...) }
+func (k *Keyed[K, T]) LatestBy[O cmp.Ordered](by func(T) O, when ...When) *Stream[T] {
+	return LatestBy(k, by, when...)
+}
 
 // IntervalJoin is the function IntervalJoin.
 func (k *Keyed[K, T]) IntervalJoin[B, U any](second *Keyed[K, B], within JoinInterval, f func(T, B) U) *Stream[U] {
@@ -161,10 +181,14 @@ func (k *Keyed[K, T]) Join[B, U any](second *Keyed[K, B], f func(T, B) U, option
 }
 
 // Lookup is the function Lookup.
-func (k *Keyed[K, T]) Lookup[B, U any](table *Keyed[K, B], f func(v T, row *B) U) *Stream[U] { return Lookup(k, table, f) }
+func (k *Keyed[K, T]) Lookup[B, U any](table *Keyed[K, B], f func(v T, row *B) U) *Stream[U] {
+	return Lookup(k, table, f)
+}
 
 // LookupAt is the function LookupAt.
-func (k *Keyed[K, T]) LookupAt[B, U any](table *Keyed[K, B], f func(v T, row *B) U) *Stream[U] { return LookupAt(k, table, f) }
+func (k *Keyed[K, T]) LookupAt[B, U any](table *Keyed[K, B], f func(v T, row *B) U) *Stream[U] {
+	return LookupAt(k, table, f)
+}
 
 // Process is the function Process.
 func (k *Keyed[K, T]) Process[U any](p Processor[K, T, U]) *Stream[U] { return Process[K, T, U](k, p) }
@@ -175,15 +199,23 @@ func (k *Keyed[K, T]) ProcessFunc[U any](f func(ctx *Context[K, U], v T) error) 
 }
 
 // Connect is the function Connect.
-func (k *Keyed[K, T]) Connect[B any](second *Keyed[K, B]) *Connected[K, T, B] { return Connect[K, T, B](k, second) }
+func (k *Keyed[K, T]) Connect[B any](second *Keyed[K, B]) *Connected[K, T, B] {
+	return Connect[K, T, B](k, second)
+}
 
 // CoProcess is the function CoProcess.
-func (c *Connected[K, A, B]) CoProcess[U any](p CoProcessor[K, A, B, U]) *Stream[U] { return CoProcess(c, p) }
+func (c *Connected[K, A, B]) CoProcess[U any](p CoProcessor[K, A, B, U]) *Stream[U] {
+	return CoProcess(c, p)
+}
 
 // CoMap is the function CoMap.
-func (c *Connected[K, A, B]) CoMap[U any](first func(A) U, second func(B) U) *Stream[U] { return CoMap(c, first, second) }
+func (c *Connected[K, A, B]) CoMap[U any](first func(A) U, second func(B) U) *Stream[U] {
+	return CoMap(c, first, second)
+}
 
 // CoFlatMap is the function CoFlatMap.
-func (c *Connected[K, A, B]) CoFlatMap[U any](first func(v A, emit func(U)) error, second func(v B, emit func(U)) error) *Stream[U] {
+func (c *Connected[K, A, B]) CoFlatMap[U any](
+	first func(v A, emit func(U)) error, second func(v B, emit func(U)) error,
+) *Stream[U] {
 	return CoFlatMap(c, first, second)
 }
