@@ -9,7 +9,7 @@ import statistics
 import struct
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator
 from pathlib import Path
 
 import local
@@ -21,7 +21,7 @@ PATIENCE = 120  # seconds for a change to arrive
 
 
 @contextlib.contextmanager
-def start(jobs: int, *flags: str) -> Iterator[tuple[Path, local.Cluster]]:
+def start(jobs: int, *flags: str) -> Generator[tuple[Path, local.Cluster]]:
     if jobs > DEFAULT_SLOTS:
         flags += ("-D", f"slotmanager.number-of-slots.max={jobs + 32}",
                   "-D", f"nettyconnector.sinkserver.port.range=28444-{28444 + 2 * jobs}")

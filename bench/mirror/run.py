@@ -6,7 +6,7 @@ import contextlib
 import os
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Generator
 
 import requests
 
@@ -44,7 +44,7 @@ source: {{type: mysql, hostname: 127.0.0.1, port: {args.port}, username: root, t
 sink: {{type: iceberg, catalog.properties.type: rest, catalog.properties.uri: '{args.uri}'}}""")
 
     @contextlib.contextmanager
-    def running(self, *flags: object) -> Iterator[int]:
+    def running(self, *flags: object) -> Generator[int]:
         """Yields the worker when all tables are live."""
         before = set(self.cluster.processes())
         self.id = self.cluster.cli(

@@ -68,7 +68,7 @@ class Cluster(sqlbench.ScriptEngine):
         """Returns the ID of the job."""
         raise NotImplementedError
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Cluster:
         shutil.rmtree(self.home, ignore_errors=True)
         self.home.mkdir(parents=True)
         (self.home / "flink-go").symlink_to(Path(shutil.which(harness.FLINK_GO) or harness.FLINK_GO).resolve())

@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Generator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -85,7 +85,7 @@ def with_flink(program: str, *classes: Path) -> list[str | Path]:
 
 
 @contextlib.contextmanager
-def workspace() -> Iterator[Path]:
+def workspace() -> Generator[Path]:
     """Yields a temporary folder. SIGTERM still stops what was started, and a failure ends with its message."""
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     with tempfile.TemporaryDirectory(prefix="flink-go-bench-") as folder:

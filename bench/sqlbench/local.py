@@ -3,7 +3,7 @@
 import contextlib
 import json
 import os
-from collections.abc import Iterator
+from collections.abc import Generator
 from pathlib import Path
 
 from harness import FLINK_GO, run
@@ -27,7 +27,7 @@ def cpu_seconds(*pids: int) -> float:
 
 
 @contextlib.contextmanager
-def server(name: str, port: int, *flags: str) -> Iterator[str]:
+def server(name: str, port: int, *flags: str) -> Generator[str]:
     """Installs and starts a server of test/e2e/servers, and yields its address. Later calls of its script reach it."""
     os.environ[f"{name.upper()}_PORT"] = str(port)
     run(f"{name}.sh", "install")
@@ -53,7 +53,7 @@ class Cluster:
     def processes(self) -> list[int]:
         return list(family(self.daemons))
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> Cluster:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -1,4 +1,4 @@
-"""Runs job pipelines in turns with bare TCP, Kafka and NATS. Kafka needs Java 17 and Maven."""
+"""Runs job pipelines in turns with bare TCP, Kafka and NATS. Kafka needs Java 25 and Maven."""
 
 import argparse
 import os

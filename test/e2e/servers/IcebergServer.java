@@ -24,8 +24,8 @@ import org.apache.iceberg.io.*;
 import org.apache.iceberg.jdbc.JdbcCatalog;
 import org.apache.iceberg.rest.*;
 import org.apache.iceberg.types.*;
+import org.eclipse.jetty.ee10.servlet.*;
 import org.eclipse.jetty.server.Server;
-import org.eclipse.jetty.servlet.*;
 
 public class IcebergServer extends HttpServlet {
   static final ObjectMapper JSON = new ObjectMapper();

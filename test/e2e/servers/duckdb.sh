@@ -2,8 +2,8 @@
 # DuckDB from PyPI, another independent implementation of Parquet, beside the packages of pyformats.sh.
 #   run ARGS...   runs Python with these arguments
 . "$(dirname "$0")/lib.sh"
-VERSION=2.0.1 TARGET=$LIB/duckdb
-ready() { [ -d "$TARGET/duckdb-$VERSION.dist-info" ]; }
+VERSION=2.0.1 TARGET=$LIB/duckdb-python$PYTHON_RELEASE
+ready() { [ -d "$TARGET/duckdb-$VERSION.dist-info" ] && "$HERE/pyformats.sh" status; }
 case ${1:-} in
 install)
   if ready; then exit 0; fi

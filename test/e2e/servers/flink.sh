@@ -8,7 +8,7 @@ install)
   [ -e "$TOP/.installed" ] && exit 0
   rm -rf "$TOP"
   # One package has the jars, the other one scripts and configuration, and is made for a Python that need not be this one.
-  python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-cache-dir --no-compile --no-deps --only-binary :all: \
+  base_python -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-cache-dir --no-compile --no-deps --only-binary :all: \
     --python-version 3.11 --platform manylinux2014_x86_64 --target "$TOP" "apache-flink-libraries==$VERSION" "apache-flink==$VERSION"
   chmod +x "$TOP"/pyflink/bin/*
   touch "$TOP/.installed" ;;

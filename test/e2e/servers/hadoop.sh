@@ -1,6 +1,6 @@
-# Shared by hdfs.sh and yarn.sh, which run Hadoop from Maven Central on Java 17.
+# Shared by hdfs.sh and yarn.sh, which run Hadoop from Maven Central.
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-VERSION=3.4.2 JAVA=${JAVA:-java}
+VERSION=3.5.0 JAVA=${JAVA:-java}
 jvm=("$JAVA" -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xshare:auto -Djava.net.preferIPv4Stack=true
   "${UNVERIFIED[@]}" -XX:-UsePerfData
   --add-opens=java.base/java.{lang,util,io,net}=ALL-UNNAMED)

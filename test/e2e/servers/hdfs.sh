@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# HDFS: a namenode at 127.0.0.1:${HDFS_PORT:-19100} and a datanode, from Maven Central, on Java 17. The superuser is who starts it.
+# HDFS: a namenode at 127.0.0.1:${HDFS_PORT:-19100} and a datanode, from Maven Central. The superuser is who starts it.
 # "add N" starts datanode N (1 to 3) beside it, and "kill N" kills that without notice.
 . "$(dirname "$0")/hadoop.sh"
 PORT=${HDFS_PORT:-19100} HTTP=${HDFS_HTTP_PORT:-19970} TOP=$DATA/hdfs CONF=$DATA/hdfs/conf
-run=("${jvm[@]}" "-Dhadoop.log.dir=$TOP/logs" -cp "$CONF:$LIB/hdfs/*")
+JARS=$LIB/hdfs-$VERSION
+run=("${jvm[@]}" "-Dhadoop.log.dir=$TOP/logs" -cp "$CONF:$JARS/*")
 configure() {
   conf_dir "$CONF"
   mkdir -p "$TOP/logs"
@@ -18,9 +19,9 @@ configure() {
 }
 ready() { curl -sf "http://127.0.0.1:$HTTP/jmx?qry=Hadoop:service=NameNode,name=FSNamesystem" | grep -q "\"NumLiveDataNodes\" : $1"; }
 case ${1:-} in
-install) hadoop_jars "$LIB/hdfs" ;;
+install) hadoop_jars "$JARS" ;;
 start)
-  [ -e "$LIB/hdfs/.installed" ] || missing HDFS
+  [ -e "$JARS/.installed" ] || missing HDFS
   command -v "$JAVA" >/dev/null || missing Java
   configure
   namenode=org.apache.hadoop.hdfs.server.namenode.NameNode

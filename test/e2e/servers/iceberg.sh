@@ -5,23 +5,25 @@
 #   python ARGS...   runs Python with PyIceberg, and DuckDB with its Iceberg extension
 #   flink            prints the jars with which Flink uses Iceberg, and fetches them first
 . "$(dirname "$0")/lib.sh"
-VERSION=1.12.0 DUCKDB=1.5.5 PORT=${ICEBERG_PORT:-18181}
+# An extension loads only into its own release of DuckDB, so that is the latest which has all three.
+VERSION=1.12.0 DUCKDB=2.0.0 PORT=${ICEBERG_PORT:-18181}
 NAME=iceberg-$PORT TOP=$LIB/iceberg-$VERSION URL=http://127.0.0.1:$PORT
 packages=(pyiceberg==0.12.0 pytz "duckdb==$DUCKDB" duckdb-extension-{iceberg,avro,httpfs}"==$DUCKDB")
-ready() { [ -e "$TOP/jars/.installed" ] && [ "$(cat "$TOP/python/ready" 2>/dev/null)" = "${packages[*]}" ]; }
+artifacts=(org.apache.iceberg:iceberg-{core,data,parquet,aws,aws-bundle}":$VERSION" org.xerial:sqlite-jdbc:3.55.0.0
+  org.eclipse.jetty.ee10:jetty-ee10-servlet:12.1.16 org.apache.hadoop:hadoop-client-{api,runtime}:3.5.0)
+CONTENTS="Python $PYTHON_RELEASE ${packages[*]} ${artifacts[*]}"
+ready() { [ "$(cat "$TOP/ready" 2>/dev/null)" = "$CONTENTS" ]; }
 case ${1:-} in
 install)
+  "$HERE/pyformats.sh" install
   if ready; then exit 0; fi
   command -v javac >/dev/null || apt_install default-jdk-headless
-  "$HERE/pyformats.sh" install
-  rm -rf "$TOP/python"
+  rm -rf "$TOP"
   "$HERE/pyformats.sh" run -m pip install --quiet --disable-pip-version-check --no-compile --target "$TOP/python" \
     "${packages[@]}"
-  echo "${packages[*]}" >"$TOP/python/ready"
   maven_file "$TOP/jars" "org.apache.iceberg:iceberg-core:$VERSION:jar:tests"
-  maven_jars "$TOP/jars" org.apache.iceberg:iceberg-{core,data,parquet,aws,aws-bundle}":$VERSION" \
-    org.eclipse.jetty:jetty-servlet:11.0.26 org.xerial:sqlite-jdbc:3.54.1.0 \
-    org.apache.hadoop:hadoop-client-{api,runtime}:3.4.2 ;;
+  maven_jars "$TOP/jars" "${artifacts[@]}"
+  echo "$CONTENTS" >"$TOP/ready" ;;
 start)
   ready || missing Iceberg
   classes=$TOP/classes-$(cksum <"$HERE/IcebergServer.java" | cut -d' ' -f1)

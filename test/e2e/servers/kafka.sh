@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Kafka: one KRaft broker from Maven Central, on Java 17. It listens on ${KAFKA_HOST:-127.0.0.1} at ${KAFKA_PORT:-19092} in plain text,
+# Kafka: one KRaft broker from Maven Central. It listens on ${KAFKA_HOST:-127.0.0.1} at ${KAFKA_PORT:-19092} in plain text,
 # at the next port as controller, and at the one after that with SASL: PLAIN and SCRAM-SHA-512 as alice / alice-secret, or an unsigned token.
 # KAFKA_CLUSTER lists the KAFKA_PORT of each broker of a replicated cluster. Start them side by side: they wait for a quorum.
 # crash kills it and starts it again on its data. shutdown stops it in order and keeps its data. java runs a class or source file with Kafka's jars.
 # KAFKA_VERSION installs and runs another release. One before 4.0 is a single broker, with its ZooKeeper at the controller's port.
 # KAFKA_JVM_OPTIONS replaces the broker's JVM options, which favor a quick start.
 . "$(dirname "$0")/lib.sh"
-VERSION=${KAFKA_VERSION:-4.1.2} JARS=$LIB/kafka${KAFKA_VERSION:+-$KAFKA_VERSION} HOST=${KAFKA_HOST:-127.0.0.1} PORT=${KAFKA_PORT:-19092}
-NAME=kafka-$PORT JAVA=${JAVA:-java}
+VERSION=${KAFKA_VERSION:-4.4.0} HOST=${KAFKA_HOST:-127.0.0.1} PORT=${KAFKA_PORT:-19092}
+NAME=kafka-$PORT JARS=$LIB/kafka-$VERSION JAVA=${JAVA:-java}
 TOP=$DATA/$NAME
 NODE=1 VOTERS= SIZE=0
 for port in ${KAFKA_CLUSTER:-$PORT}; do
@@ -16,7 +16,7 @@ for port in ${KAFKA_CLUSTER:-$PORT}; do
 done
 CONTROLLER=CONTROLLER://127.0.0.1:$((PORT + 1)),
 if [ "${VERSION%%.*}" -lt 4 ]; then CONTROLLER=; fi
-artifacts=(org.apache.kafka:kafka_2.13:$VERSION org.apache.kafka:kafka-tools:$VERSION org.slf4j:slf4j-simple:1.7.36)
+artifacts=(org.apache.kafka:kafka_2.13:$VERSION org.apache.kafka:kafka-tools:$VERSION org.slf4j:slf4j-{api,simple}:2.0.20)
 tool() { "$JAVA" -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$JARS/*" "$@"; }
 run() {
   read -ra options <<<"${KAFKA_JVM_OPTIONS:--Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1}"

@@ -13,6 +13,9 @@ UNVERIFIED=(-XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote)
 # Python packages are installed without bytecode. Unless Python may store it, every start compiles them again.
 unset PYTHONDONTWRITEBYTECODE
 
+# The checkout names Python 3.14, because PyIceberg and ConnectorX have no build for 3.15.
+PYTHON_RELEASE=$(<"$HERE/../../../.python-version")
+
 missing() { echo "$1 is not installed: run $0 install" >&2; exit 3; }
 
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
@@ -64,19 +67,30 @@ maven_jars() {
 # maven_file DIR GROUP:NAME:VERSION[:TYPE:CLASSIFIER]: copy one artifact to DIR, without its dependencies
 maven_file() { mkdir -p "$1" && (cd "$1" && maven dependency:copy -Dartifact="$2" -DoutputDirectory="$1"); }
 
+# base_python ARG...: run Python $PYTHON_RELEASE. Left alone, pyenv would choose by the working directory.
+base_python() { PYENV_VERSION=$PYTHON_RELEASE "python$PYTHON_RELEASE" "$@"; }
+
+# has_venv DIR PACKAGE...: whether make_venv has made DIR with these packages and this release of Python
+has_venv() { [ -x "$1/bin/python" ] && [ "$(cat "$1/ready" 2>/dev/null)" = "Python $PYTHON_RELEASE ${*:2}" ]; }
+
+# make_venv DIR PACKAGE...: make DIR a Python environment with these packages, unless it is one
+make_venv() {
+  if has_venv "$@"; then return 0; fi
+  base_python -c 'import ensurepip' 2>/dev/null || apt_install "python$PYTHON_RELEASE-venv" ||
+    { echo "install Python $PYTHON_RELEASE, so that python$PYTHON_RELEASE is on PATH" >&2; exit 1; }
+  rm -rf "$1"
+  base_python -m venv "$1"
+  "$1/bin/pip" install --quiet --disable-pip-version-check --no-compile "${@:2}"
+  echo "Python $PYTHON_RELEASE ${*:2}" >"$1/ready"
+}
+
 # python_environment WHAT install|status|run ARG...: a Python environment with ${packages[@]}, named after the script
 python_environment() {
   local venv
   venv=$LIB/$(basename "$0" .sh)
-  ready() { [ "$(cat "$venv/ready" 2>/dev/null)" = "${packages[*]}" ]; }
+  ready() { has_venv "$venv" "${packages[@]}"; }
   case ${2:-} in
-  install)
-    if ready; then return 0; fi
-    python3 -c 'import ensurepip' 2>/dev/null || apt_install python3 python3-venv
-    rm -rf "$venv"
-    python3 -m venv "$venv"
-    "$venv/bin/pip" install --quiet --disable-pip-version-check --no-compile "${packages[@]}"
-    echo "${packages[*]}" >"$venv/ready" ;;
+  install) make_venv "$venv" "${packages[@]}" ;;
   run)
     ready || missing "Python with $1"
     exec "$venv/bin/python" "${@:3}" ;;

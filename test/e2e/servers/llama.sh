@@ -16,7 +16,7 @@ install)
   trap 'rm -rf "$work"' EXIT
   "$HERE/pyformats.sh" install
   "$HERE/pyformats.sh" run -m pip install --quiet --disable-pip-version-check --no-compile --target "$work" \
-    gguf==0.19.0 huggingface_hub==2.8.0
+    gguf==0.19.0 huggingface_hub==2.10.0
   for kind in "${!models[@]}"; do
     PYTHONPATH=$work HF_HUB_DISABLE_PROGRESS_BARS=1 "$HERE/pyformats.sh" run "$HERE/gguf_model.py" "${models[$kind]}" \
       "$TOP/$kind.gguf"

@@ -2,7 +2,7 @@
 # River from PyPI, beside scikit-learn of pytrees.sh: independent learners, and the data sets that they ship.
 #   run ARGS...   runs Python with these arguments
 . "$(dirname "$0")/lib.sh"
-VERSION=0.27.0 TARGET=$LIB/river
+VERSION=0.28.0 TARGET=$LIB/river-python$PYTHON_RELEASE
 ready() { [ -d "$TARGET/river-$VERSION.dist-info" ] && "$HERE/pytrees.sh" status; }
 case ${1:-} in
 install)

@@ -4,17 +4,9 @@
 . "$(dirname "$0")/lib.sh"
 VERSION=4.32.5
 VENV=$LIB/schemathesis-$VERSION
-ready() { [ -e "$VENV/ready" ]; }
+ready() { has_venv "$VENV" "schemathesis==$VERSION"; }
 case ${1:-} in
-install)
-  if ready; then exit 0; fi
-  if ! python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 10))' 2>/dev/null; then
-    apt_install python3 python3-venv
-  fi
-  rm -rf "$VENV"
-  python3 -m venv "$VENV"
-  "$VENV/bin/pip" install --quiet --disable-pip-version-check --no-compile "schemathesis==$VERSION"
-  touch "$VENV/ready" ;;
+install) make_venv "$VENV" "schemathesis==$VERSION" ;;
 check)
   ready || missing Schemathesis
   [ $# -ge 4 ] || { echo "usage: $0 check FILE URL CONFIG [ARGS...]" >&2; exit 2; }

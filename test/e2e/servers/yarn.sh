@@ -14,10 +14,10 @@ kerberos) PORT=$((${YARN_PORT:-18100} + 50)) ;;
 *) echo "unknown cluster $MODE" >&2; exit 2 ;;
 esac
 NAME=yarn-$MODE REALM=FLINK.TEST
-TOP=$DATA/$NAME CONF=$DATA/$NAME/conf
+TOP=$DATA/$NAME CONF=$DATA/$NAME/conf JARS=$LIB/yarn-$VERSION
 export KRB5_CONFIG=$CONF/krb5.conf KRB5_KDC_PROFILE=$TOP/kdc.conf
 run=("${jvm[@]}" "-Dhadoop.log.dir=$TOP/logs" "-Djava.security.krb5.conf=$KRB5_CONFIG"
-  "-Djdk.net.hosts.file=$TOP/hosts" -cp "$CONF:$LIB/yarn/*")
+  "-Djdk.net.hosts.file=$TOP/hosts" -cp "$CONF:$JARS/*")
 
 # resourcemanager_properties SUFFIX PORT
 resourcemanager_properties() {
@@ -194,10 +194,10 @@ start() {
 
 case ${1:-} in
 install)
-  hadoop_jars "$LIB/yarn" yarn-client yarn-server-{resourcemanager,nodemanager,timelineservice}
+  hadoop_jars "$JARS" yarn-client yarn-server-{resourcemanager,nodemanager,timelineservice}
   command -v krb5kdc kadmin.local kinit | wc -l | grep -qx 3 || apt_install krb5-kdc krb5-admin-server krb5-user ;;
 start)
-  [ -e "$LIB/yarn/.installed" ] || missing YARN
+  [ -e "$JARS/.installed" ] || missing YARN
   command -v "$JAVA" >/dev/null || missing Java
   [ "$MODE" = simple ] || command -v krb5kdc >/dev/null || missing Kerberos
   running || start >&2
