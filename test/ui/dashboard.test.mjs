@@ -148,7 +148,7 @@ test("overview: slots, jobs, and the way to a job", async () => {
     await shows(page, jobRow(page, running), "healthy");
     await jobRow(page, running).getByRole("cell", { name: /^[12](\.\d+)? k$/ }).waitFor(); // its rate
     await page.context().grantPermissions(["clipboard-read"]);
-    await page.getByRole("button", { name: "Copy " + running }).click();
+    await page.getByRole("button", { name: "Copy " + running.slice(0, 8), exact: true }).click();
     assert.equal(await page.evaluate(() => navigator.clipboard.readText()), running);
     await page.getByRole("searchbox").fill(running);
     await jobRow(page, running).getByRole("link").click();
@@ -231,8 +231,30 @@ test("job: 50 vertices stay whole beside a drawer, zoom by keyboard, and show th
       await slow.press("+");
     }
     await slow.getByText("busy 100 %", { exact: true }).waitFor(); // the small print
+    const view = await page.locator(".drawing .view").boundingBox();
+    assert.ok(view.height < page.viewportSize().height, "a zoomed graph scrolls within its frame");
     await slow.press("0");
     await whole();
+  }, { answers });
+});
+
+test("job: the branches of a graph are drawn in the order of the plan", async () => {
+  const job = await cluster.get("/jobs/" + running);
+  const ids = [job.vertices[0].id, ...["1", "2", "3"].map((digit) => digit.repeat(32))];
+  const inputs = [{ id: ids[0], ship_strategy: "HASH" }];
+  const answers = {
+    [path(running)]: () => ({
+      ...job,
+      vertices: ids.map((id, i) => ({ ...job.vertices[0], id, name: "step " + i })),
+      plan: { nodes: ids.map((id, i) => ({ id, parallelism: 2, description: "step " + i, inputs: i ? inputs : [] })) },
+    }),
+    [path(running, "operators")]: () => ({ operators: [] }),
+  };
+  await visit("graph-branches", path(running), async (page) => {
+    const box = (i) => page.locator(`.graph .node[href$="${ids[i]}"] .frame`).boundingBox();
+    const [first, second, third] = [await box(1), await box(2), await box(3)];
+    const precedes = (a, b) => a.y + a.height <= b.y || a.x + a.width <= b.x;
+    assert.ok(precedes(first, second) && precedes(second, third), JSON.stringify([first, second, third]));
   }, { answers });
 });
 
@@ -396,6 +418,11 @@ test("flame graph: taken at once, read with the keyboard", async () => {
     await shows(page, drawer(page).getByRole("row").nth(1), "main.parse\t60 ms, 60 %");
     await page.getByRole("button", { name: "main.parse" }).press("Enter");
     await until("both calls are marked", async () => (await page.locator(".flames .match").count()) === 2);
+    const [frame, root, call] = await Promise.all(
+      [page.getByRole("tree"), all.first(), page.locator(".flames .match").first()].map((e) => e.boundingBox()),
+    );
+    assert.ok(root.y + root.height <= call.y, "a call is drawn below its callers");
+    assert.ok(call.y + call.height <= frame.y + frame.height, "the frame has room for the calls");
   });
 });
 
@@ -687,7 +714,7 @@ test("graph: the program's names, one number for a subtask, no skew at a source,
   };
   await visit("graph-names", path(running), async (page) => {
     await page.getByRole("link", { name: /^match \(CoProcess\).*skew > 100×$/ }).waitFor();
-    await page.getByRole("link", { name: /^orders \(Generator\).*backpressured 0 %$/ }).waitFor();
+    await page.getByRole("link", { name: /^orders \(Generator\).*backpressured 0 %, RUNNING$/ }).waitFor();
     await shows(page, page.locator(".causes"), "CoProcess (subtask 2) failed: try (1/5).");
     await page.setViewportSize({ width: 390, height: 800 });
     assert.ok((await page.locator(".drawing").boundingBox()).y < 400, "the graph begins in the upper half");
@@ -1001,7 +1028,8 @@ test("topics: the jobs that they join, as one graph, and who reads how far behin
       await graph.locator(`a[href="#/jobs/${id}"]`).filter({ hasText: "RUNNING" }).waitFor();
     }
     for (const t of await topics()) {
-      await graph.getByRole("link", { name: `Topic ${t.name}, 1 of 1 subtask publishing` }).waitFor();
+      const link = (name) => graph.getByRole("link", { name }); // A long name is followed by its shortened form.
+      await link(`Topic ${t.name}, `).and(link(/, 1 of 1 subtask publishing$/)).waitFor();
       await row(page, t.delivery).getByRole("link", { name: t.subscribers[0]["job-name"] }).last().waitFor();
     }
     await until("no way is broken", async () => (await graph.locator("path.broken").count()) === 0);

@@ -4,7 +4,7 @@ import { usePoll, type CatalogTable, type Features, type JobHealth, type Topic }
 import { bytes, counted, cut, duration, localTimes } from "./format";
 import { HowToConnect } from "./connect";
 import { execute, type Result } from "./gateway";
-import { Drawing } from "./drawing";
+import { Drawing, spoken } from "./drawing";
 import { Drawer, Health, Problem, State, useSort } from "./parts";
 import { Notes, Rows } from "./sql";
 
@@ -89,20 +89,23 @@ function Lineage({ tables, selected }: { tables: Entry[]; selected: string }) {
         const t = byID.get(key)!;
         const { width, height, letters } = boxOf(t);
         const look = t.status === "FAILED" ? "failed" : t.staleBecause ? "stale" : t.status ? "" : t.kind === "TABLE" ? "plain" : "plain view";
+        const [title, lag, briefKind] = [cut(t.name, letters), lagText(t) && "lag " + lagText(t), cut(kind(t), 23)];
+        const lines = t.status ? [condition(t), lag, sizeText(t)] : [briefKind !== kind(t) && briefKind];
+        const label = spoken(t.name, [title, ...lines, kind(t)]);
         return (
-          <a class="node" href={link(t.name)} aria-current={t.name === selected ? "true" : undefined} aria-label={[t.name, kind(t), condition(t)].filter(Boolean).join(", ")}>
+          <a class="node" href={link(t.name)} aria-current={t.name === selected ? "true" : undefined} aria-label={label}>
             <title>{[t.name, ...problems(t)].join("\n")}</title>
             <rect class={"frame " + look} width={width} height={height} rx={8} />
             <svg width={width - 6} height={height}>
-              <text x={10} y={20} font-weight="600">{cut(t.name, letters)}</text>
+              <text x={10} y={20} font-weight="600">{title}</text>
               {t.status ? (
                 <>
                   <text class={"state " + (condition(t) === t.status ? t.status : "health-" + condition(t))} x={10} y={38}>● {condition(t)}</text>
-                  <text class="soft" x={10} y={56}>{lagText(t) && "lag " + lagText(t)}</text>
+                  <text class="soft" x={10} y={56}>{lag}</text>
                   <text class="soft" x={10} y={72}>{sizeText(t)}</text>
                 </>
               ) : (
-                <text class="soft" x={10} y={37}>{cut(kind(t), 23)}</text>
+                <text class="soft" x={10} y={37}>{briefKind}</text>
               )}
             </svg>
           </a>

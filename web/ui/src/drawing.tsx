@@ -27,6 +27,11 @@ interface Props {
 const legible = 0.68; // the least scale for small print
 const step = 1.3;
 
+// spoken is the accessible name of a link in a drawing. It has the link's lines as they are shown, because people who
+// use speech input say what they see. A name that the first line does not show in full comes before them.
+export const spoken = (name: string, lines: (string | false | undefined)[]) =>
+  [lines[0] !== name && name, ...lines].filter(Boolean).join(", ");
+
 // useRoom measures the width of an element, and the height that the window has left for it.
 function useRoom(at: { current: HTMLElement | null }) {
   const [room, set] = useState({ width: 0, height: 0 });
@@ -130,7 +135,11 @@ export function Drawing({ label, nodes, ways, node, over, gap = 90, selected, le
                 {!far && <Words of={w} at={words} points={points} down={layout.down} />}
               </>
             );
-            return w.look ? <a key={k} class="way" href={w.look.href} aria-label={w.look.label}>{drawn}</a> : <g key={k}>{drawn}</g>;
+            if (!w.look) {
+              return <g key={k}>{drawn}</g>;
+            }
+            const name = spoken(w.look.label, far ? [] : [w.above, w.below]);
+            return <a key={k} class="way" href={w.look.href} aria-label={name}>{drawn}</a>;
           })}
           {over && <g pointer-events="none">{placed(over)}</g>}
         </svg>

@@ -1,6 +1,6 @@
 // The graph of a job, which shows load, skew and the vertex that is to blame, and the plan of one that is not submitted.
 import type { Explanation, Job, Mark, PlanNode, SubtaskLoad, Vertex } from "./api";
-import { Drawing, type Way } from "./drawing";
+import { Drawing, spoken, type Way } from "./drawing";
 import { count, cut, known, percent, plain, watermark } from "./format";
 import type { Headline } from "./headline";
 import { heat, LoadLegend } from "./parts";
@@ -42,17 +42,21 @@ function fit(title: string): string {
   return cut(title, most);
 }
 
-// Name writes the name of a vertex on two lines: its first operator, and what follows.
-function Name({ text, headline }: { text: string; headline?: Headline }) {
+// nameLines puts the name of a vertex on two lines: its first operator, and what follows.
+function nameLines(text: string, headline?: Headline): { title: string; steps: string } {
   const [first = "", ...rest] = text.split(" -> ");
   const most = 19; // characters
   const space = first.lastIndexOf(" ", most);
   const end = first.length <= most || space < most / 2 ? most : space;
   const [title, steps] = headline?.steps ? [headline.title, headline.steps] : [first.slice(0, end), [first.slice(end), ...rest].join(" → ")];
+  return { title: fit(title), steps: cut(steps.trim(), 32) };
+}
+
+function Name({ title, steps }: { title: string; steps?: string }) {
   return (
     <svg width={width - 8} height={44}>
-      <text class="name" x={12} y={23}>{fit(title)}</text>
-      <text class="soft" x={12} y={39}>{cut(steps.trim(), 32)}</text>
+      <text class="name" x={12} y={23}>{title}</text>
+      <text class="soft" x={12} y={39}>{steps}</text>
     </svg>
   );
 }
@@ -70,7 +74,7 @@ export function Plan({ nodes }: { nodes: PlanNode[] }) {
           <g class="node">
             <title>{plain(n.description)}</title>
             <rect class="frame" width={width} height={70} rx={10} />
-            <Name text={plain(n.description).replace(/\n[\s:]*[+:]- /g, " -> ")} />
+            <Name {...nameLines(plain(n.description).replace(/\n[\s:]*[+:]- /g, " -> "))} />
             <text class="soft" x={12} y={58}>parallelism {n.parallelism}</text>
           </g>
         );
@@ -102,38 +106,57 @@ function Columns({ of }: { of: SubtaskLoad[] }) {
   );
 }
 
-interface BoxProps {
-  vertex: Vertex;
-  mark?: Mark;
-  headline?: Headline;
-  timed: boolean;
-  far: boolean;
+// Lines are the texts in the box of a vertex, in the order in which they are drawn.
+interface Lines {
+  title: string;
+  steps?: string;
+  parallelism?: string;
+  load: string;
+  back?: string;
+  foot?: string;
 }
 
-// Box is the inside of a vertex. From far it has only its name and the greater part of its load, in large print.
-function Box({ vertex: v, mark, headline, timed, far }: BoxProps) {
-  const status = <tspan class={"state " + v.status}>{v.status}</tspan>;
+// linesOf gives a vertex that is seen from far only its name and the greater part of its load.
+function linesOf(v: Vertex, timed: boolean, far: boolean, mark?: Mark, headline?: Headline): Lines {
+  if (far) {
+    const title = cut(headline?.title ?? v.name.split(" -> ")[0]!.replace(/^(Source|Sink): /, ""), 14);
+    return { title, load: mark ? percent(Math.max(mark.busy, mark.backpressured)) : v.status };
+  }
+  const time = mark && timed ? `watermark ${watermark(Number(mark.watermark)).replace(/\.\d+$/, "")}` : undefined;
+  return {
+    ...nameLines(v.name, headline),
+    parallelism: `×${v.parallelism}`,
+    load: mark ? `busy ${percent(mark.busy)}` : v.status,
+    back: mark && `backpressured ${percent(mark.backpressured)}`,
+    foot: mark && v.status !== "RUNNING" ? v.status : time,
+  };
+}
+
+// Box is the inside of a vertex. From far it is in large print.
+function Box({ vertex: v, mark, lines, far }: { vertex: Vertex; mark?: Mark; lines: Lines; far: boolean }) {
+  const colored = (line?: string) => (line === v.status ? <tspan class={"state " + line}>{line}</tspan> : line);
   const subtasks = mark?.subtasks ?? [];
   const pressed = mark && mark.backpressured > Math.max(mark.busy, held);
   if (far) {
     return (
       <svg class="large" width={width - 8} height={height}>
-        <text class="name" x={12} y={42}>{cut(headline?.title ?? v.name.split(" -> ")[0]!.replace(/^(Source|Sink): /, ""), 14)}</text>
-        <text x={12} y={80}>{mark ? percent(Math.max(mark.busy, mark.backpressured)) : status}</text>
+        <text class="name" x={12} y={42}>{lines.title}</text>
+        <text x={12} y={80}>{colored(lines.load)}</text>
         {subtasks.length > 1 && <Columns of={subtasks} />}
       </svg>
     );
   }
   return (
     <>
-      <Name text={v.name} headline={headline} />
-      <text class="soft" x={width - 12} y={23} text-anchor="end"><title>parallelism {v.parallelism}</title>×{v.parallelism}</text>
-      <text class={pressed ? "soft" : "figure"} x={12} y={63}>{mark ? `busy ${percent(mark.busy)}` : status}</text>
-      <text class={pressed ? "figure" : "soft"} x={12} y={80}>{mark && `backpressured ${percent(mark.backpressured)}`}</text>
-      {subtasks.length > 0 && <Columns of={subtasks} />}
-      <text class="soft" x={12} y={97}>
-        {mark && (v.status !== "RUNNING" ? status : timed && `watermark ${watermark(Number(mark.watermark)).replace(/\.\d+$/, "")}`)}
+      <Name title={lines.title} steps={lines.steps} />
+      <text class="soft" x={width - 12} y={23} text-anchor="end">
+        <title>parallelism {v.parallelism}</title>
+        {lines.parallelism}
       </text>
+      <text class={pressed ? "soft" : "figure"} x={12} y={63}>{colored(lines.load)}</text>
+      <text class={pressed ? "figure" : "soft"} x={12} y={80}>{lines.back}</text>
+      {subtasks.length > 0 && <Columns of={subtasks} />}
+      <text class="soft" x={12} y={97}>{colored(lines.foot)}</text>
     </>
   );
 }
@@ -197,12 +220,16 @@ export function Graph(p: { job: Job; headed: Map<string, Headline>; marks: Map<s
       over={(id, far) => <Flag {...remarksOn(id)} far={far} />}
       node={(id, far) => {
         const [v, mark, { text, bad }] = [vertices.get(id), marks.get(id), remarksOn(id)];
-        const about = [name(id), v?.status, mark && `busy ${percent(mark.busy)}, backpressured ${percent(mark.backpressured)}`, text].filter(Boolean).join(", ");
+        const load = mark && `busy ${percent(mark.busy)}, backpressured ${percent(mark.backpressured)}`;
+        const about = [name(id), v?.status, load, text].filter(Boolean).join(", ");
+        const lines = v && linesOf(v, timed, far, mark, headed.get(id));
+        const shown: (string | undefined)[] = Object.values(lines ?? {});
+        const label = spoken(name(id), [...shown, !shown.includes(v?.status) && v?.status, far && load, text]);
         return (
-          <a class="node" href={`#/jobs/${job.jid}/vertices/${id}`} aria-current={selected === id ? "true" : undefined} aria-label={about}>
+          <a class="node" href={`#/jobs/${job.jid}/vertices/${id}`} aria-current={selected === id ? "true" : undefined} aria-label={label}>
             <title>{about}</title>
             <rect class={bad ? "frame failed" : "frame"} style={{ fill: mark && heat(mark, far ? 50 : 22) }} width={width} height={height} rx={10} />
-            {v && <Box vertex={v} mark={mark} headline={headed.get(id)} timed={timed} far={far} />}
+            {v && lines && <Box vertex={v} mark={mark} lines={lines} far={far} />}
           </a>
         );
       }}

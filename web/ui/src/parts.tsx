@@ -25,9 +25,11 @@ async function copy(text: string) {
 export function Copy({ text, length }: { text: string; length?: number }) {
   const [copied, set] = useState(false);
   const click = () => void copy(text).then(() => (set(true), window.setTimeout(() => set(false), 1500)));
+  const shown = text.slice(0, length);
+  const label = `${copied ? "Copied" : "Copy"} ${shown}`;
   return (
-    <button class="copy" title={"Copy " + text} aria-label={copied ? "Copied" : "Copy " + text} aria-live="polite" onClick={click}>
-      <code>{text.slice(0, length)}</code>
+    <button class="copy" title={"Copy " + text} aria-label={label} aria-live="polite" onClick={click}>
+      <code>{shown}</code>
       <svg viewBox="0 0 16 16" aria-hidden="true"><path d={copied ? "M2 9l4 4 8-9" : "M6 6h8v8H6zM10 4V2H2v8h2"} /></svg>
     </button>
   );

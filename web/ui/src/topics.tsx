@@ -1,6 +1,6 @@
 // Topics of pipelines, inputs and views, with the jobs that they connect: all jobs that belong together, as one drawing.
 import { Refused, usePoll, type JobHealth, type Subscriber, type Topic } from "./api";
-import { Drawing, type Way } from "./drawing";
+import { Drawing, spoken, type Way } from "./drawing";
 import { count, counted, cut, sentence } from "./format";
 import { urgency } from "./jobs";
 import { Health, Problem, Tile } from "./parts";
@@ -136,13 +136,15 @@ function Joined({ topics, services, selected, health, states }: { topics: Topic[
         const box = boxes.get(id)!;
         const round = box.kind !== "Job";
         const of = health.get(id);
+        const title = cut(box.title, 26);
+        const label = `${box.kind} ${spoken(box.title, [title, box.about, of?.health])}`;
         return (
-          <a class="node" href={box.href} aria-current={id === "topic " + selected ? "true" : undefined} aria-label={`${box.kind} ${box.title}, ${box.about}`}>
+          <a class="node" href={box.href} aria-current={id === "topic " + selected ? "true" : undefined} aria-label={label}>
             <title>{box.title}</title>
             <rect class={round ? "frame topic" : ailing(of) ? "frame stale" : "frame"} width={width} height={height} rx={round ? height / 2 : 8} />
             <svg width={width - 12} height={height}>
               <text x={round ? 24 : 12} y={25} font-weight="600">
-                {cut(box.title, 26)}
+                {title}
               </text>
               <text class="soft" x={round ? 24 : 12} y={43}>
                 {box.about}
