@@ -7,7 +7,7 @@ TOP=$LIB/flink-cdc-$CDC
 case ${1:-} in
 install)
   [ ! -e "$TOP/lib/.installed" ] || exit 0
-  command -v javac >/dev/null || apt_install default-jdk-headless
+  need_jdk
   mkdir -p "$TOP/conf"
   echo "env.java.opts.all:" --add-opens=java.base/java.{lang,net,io,nio,text,time,util,util.concurrent}=ALL-UNNAMED \
     >"$TOP/conf/config.yaml"

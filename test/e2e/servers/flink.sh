@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Apache Flink, of PyPI, on Java 17: home says where it is. Tests use the default version, and benchmarks name one.
+# Apache Flink, of PyPI: home says where it is. Tests use the default version, and benchmarks name one.
 . "$(dirname "$0")/lib.sh"
 VERSION=${2:-2.2.1}
 TOP=$LIB/flink-$VERSION
@@ -8,7 +8,7 @@ install)
   [ -e "$TOP/.installed" ] && exit 0
   rm -rf "$TOP"
   # One package has the jars, the other one scripts and configuration, and is made for a Python that need not be this one.
-  base_python -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-cache-dir --no-compile --no-deps --only-binary :all: \
+  python3 -m pip install --quiet --disable-pip-version-check --root-user-action ignore --no-cache-dir --no-compile --no-deps --only-binary :all: \
     --python-version 3.11 --platform manylinux2014_x86_64 --target "$TOP" "apache-flink-libraries==$VERSION" "apache-flink==$VERSION"
   chmod +x "$TOP"/pyflink/bin/*
   touch "$TOP/.installed" ;;

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Flink's SQL client and JDBC driver, from Maven Central, on Java 17. client runs the former with the further arguments,
+# Flink's SQL client and JDBC driver, from Maven Central. client runs the former with the further arguments,
 # and jdbc runs a Java source file with the latter.
 . "$(dirname "$0")/lib.sh"
 CLIENT=2.2.1 DRIVER=2.3.0
@@ -10,7 +10,7 @@ install)
   "$HERE/flink.sh" install
   [ -e "$TOP/gateway/.installed" ] || maven_jars "$TOP/gateway" "org.apache.flink:flink-sql-gateway:$CLIENT"
   [ -e "$TOP/jdbc/.installed" ] || maven_jars "$TOP/jdbc" "org.apache.flink:flink-sql-jdbc-driver:$DRIVER"
-  command -v javac >/dev/null || apt_install default-jdk-headless ;;
+  need_jdk ;;
 status)
   [ -e "$TOP/jdbc/.installed" ] || missing "Flink's JDBC driver"
   "$HERE/flink.sh" home >/dev/null ;;

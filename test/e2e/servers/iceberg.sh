@@ -17,7 +17,7 @@ case ${1:-} in
 install)
   "$HERE/pyformats.sh" install
   if ready; then exit 0; fi
-  command -v javac >/dev/null || apt_install default-jdk-headless
+  need_jdk
   rm -rf "$TOP"
   "$HERE/pyformats.sh" run -m pip install --quiet --disable-pip-version-check --no-compile --target "$TOP/python" \
     "${packages[@]}"

@@ -10,7 +10,6 @@ need strace strace # slow disks
 need iptables iptables # firewalls
 need mkfs.ext4 e2fsprogs # power cuts
 need bindfs bindfs # disks that hang
-need java default-jre-headless
 need mvn maven
 need pip3 python3-pip
 need node nodejs
@@ -19,6 +18,7 @@ need chromium chromium
 need openssl openssl
 [ -e /usr/share/i18n/locales/de_DE ] || packages+=(locales) # a database with decimal commas
 [ ${#packages[@]} = 0 ] || apt_install "${packages[@]}"
+need_jdk
 
 install() { for server; do "$HERE/$server.sh" install; done; }
 

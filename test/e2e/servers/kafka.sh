@@ -7,7 +7,7 @@
 # KAFKA_JVM_OPTIONS replaces the broker's JVM options, which favor a quick start.
 . "$(dirname "$0")/lib.sh"
 VERSION=${KAFKA_VERSION:-4.4.0} HOST=${KAFKA_HOST:-127.0.0.1} PORT=${KAFKA_PORT:-19092}
-NAME=kafka-$PORT JARS=$LIB/kafka-$VERSION JAVA=${JAVA:-java}
+NAME=kafka-$PORT JARS=$LIB/kafka-$VERSION
 TOP=$DATA/$NAME
 NODE=1 VOTERS= SIZE=0
 for port in ${KAFKA_CLUSTER:-$PORT}; do
@@ -15,7 +15,12 @@ for port in ${KAFKA_CLUSTER:-$PORT}; do
   if [ "$port" = "$PORT" ]; then NODE=$SIZE; fi
 done
 CONTROLLER=CONTROLLER://127.0.0.1:$((PORT + 1)),
-if [ "${VERSION%%.*}" -lt 4 ]; then CONTROLLER=; fi
+if [ "${VERSION%%.*}" -lt 4 ]; then
+  CONTROLLER=
+  # Their SASL calls Subject.getSubject, which always fails from Java 24 on.
+  JAVA=${JAVA:-$(echo /usr/lib/jvm/java-17-openjdk-*/bin/java)}
+fi
+JAVA=${JAVA:-java}
 artifacts=(org.apache.kafka:kafka_2.13:$VERSION org.apache.kafka:kafka-tools:$VERSION org.slf4j:slf4j-{api,simple}:2.0.20)
 tool() { "$JAVA" -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$JARS/*" "$@"; }
 run() {
@@ -56,6 +61,7 @@ end_broker() {
 has_ended() { ! (exec 3<>"/dev/tcp/$HOST/$PORT") && ! ps -o args= -p "$(cat "$RUN/$NAME.pid")" | grep -q kafka.Kafka; }
 case ${1:-} in
 install)
+  [ -n "$CONTROLLER" ] || command -v "$JAVA" >/dev/null || apt_install openjdk-17-jdk-headless
   [ -e "$JARS/.installed" ] || maven_jars "$JARS" "${artifacts[@]}"
   rm -f "$JARS"/slf4j-{log4j12,reload4j}-* ;; # in 3.x they would take the log from slf4j-simple
 start)

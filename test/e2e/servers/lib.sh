@@ -32,6 +32,12 @@ apt_install() (
   as_root env DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "$@" >/dev/null 9>&-
 )
 
+# need_jdk: install a JDK, unless the one on PATH is that of Java 25 or later
+need_jdk() {
+  javac -version 2>/dev/null | grep -E '^javac (2[5-9]|[3-9][0-9])' >/dev/null || apt_install openjdk-25-jdk-headless ||
+    { echo "install the JDK of Java 25 or later, so that java and javac are on PATH" >&2; exit 1; }
+}
+
 # go_program PACKAGE@VERSION: build a program into $BIN. It takes this module's versions of the libraries that both use,
 # so these are compiled once. The others are not optimized, which would take longer than the tests use them.
 go_program() (

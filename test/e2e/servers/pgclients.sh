@@ -30,7 +30,7 @@ install)
     [ -f "$JAR" ] || maven_file "$LIB/pgjdbc" "org.postgresql:postgresql:$PGJDBC"
     touch "$DIR/.installed"
   fi
-  command -v javac >/dev/null || DEBIAN+=(default-jdk-headless)
+  need_jdk
   [ ${#DEBIAN[@]} = 0 ] || dpkg -s "${DEBIAN[@]}" >/dev/null 2>&1 || apt_install "${DEBIAN[@]}"
   if [ "${TEST_SIZE:-}" = release ] && [ -z "${PGCLIENTS:-}" ]; then
     for set in newest older superset; do PGCLIENTS=$set "$0" install; done
