@@ -31,8 +31,9 @@ with workspace() as work:
     if "nats" in args.only:
         run("env", f"GOBIN={work}/bin", "go", "install", "github.com/nats-io/nats-server/v2@v2.15.2")
     if "kafka" in args.only:
-        run("mvn", "-q", "-B", "-f", "java/pom.xml", "compile", "dependency:copy-dependencies",
-            "-DincludeScope=runtime", "-DoutputDirectory=target/lib")
+        # The peer runs on the Java of PATH, and JAVA_HOME may name the older one of Flink.
+        run("env", "-u", "JAVA_HOME", "mvn", "-q", "-B", "-f", "java/pom.xml", "compile",
+            "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory=target/lib")
     bench = ["peers/pipeline", "bench", "-work", work, "-reps", 1, "-rates", args.rates, "-warm", "3s",
              "-dur", args.duration, "-patience", "10s"]
     # Publisher and subscriber are embedded clusters that share the registry of three JobManagers.

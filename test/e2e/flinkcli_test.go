@@ -20,16 +20,19 @@ import (
 // words and exit codes.
 func TestFlinkCLI(t *testing.T) {
 	t.Parallel()
-	home := os.Getenv("FLINK_HOME")
-	if home == "" {
+	ask := func(command string) string {
 		var why strings.Builder
-		cmd := exec.Command("servers/flink.sh", "home")
+		cmd := exec.Command("servers/flink.sh", command)
 		cmd.Stderr = &why
 		out, err := cmd.Output()
 		if err != nil {
 			prereq.Missing(t, strings.TrimSpace(why.String()))
 		}
-		home = strings.TrimSpace(string(out))
+		return strings.TrimSpace(string(out))
+	}
+	home, javaHome := os.Getenv("FLINK_HOME"), ask("java-home")
+	if home == "" {
+		home = ask("home")
 	}
 	c := startSession(t)
 	flink := func(wantOK bool, pattern string, args ...string) string {
@@ -37,7 +40,8 @@ func TestFlinkCLI(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, filepath.Join(home, "bin", "flink"), append(args[:1:1], append([]string{"-m", strings.TrimPrefix(c.rest, "http://")}, args[1:]...)...)...)
-		cmd.Env = append(os.Environ(), "FLINK_LOG_DIR="+c.dir, "JVM_ARGS=-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
+		cmd.Env = append(os.Environ(), "FLINK_LOG_DIR="+c.dir, "JAVA_HOME="+javaHome,
+			"JVM_ARGS=-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
 		b, err := cmd.CombinedOutput()
 		out := string(b)
 		if (err == nil) != wantOK {

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # Apache Flink, of PyPI: home says where it is. Tests use the default version, and benchmarks name one.
+# java-home prints the JDK 17 for its scripts. On a later Java they allow the Security Manager, which Java 25 refuses.
 . "$(dirname "$0")/lib.sh"
 VERSION=${2:-2.2.1}
 TOP=$LIB/flink-$VERSION
 case ${1:-} in
 install)
+  need_jdk17
   [ -e "$TOP/.installed" ] && exit 0
   rm -rf "$TOP"
   # One package has the jars, the other one scripts and configuration, and is made for a Python that need not be this one.
@@ -14,8 +16,9 @@ install)
   touch "$TOP/.installed" ;;
 home)
   [ -e "$TOP/.installed" ] || missing "Apache Flink"
-  # Flink's scripts take the Java of JAVA_HOME before that of PATH.
-  "${JAVA_HOME:+$JAVA_HOME/bin/}java" -version 2>&1 | grep -E 'version "(1[7-9]|[2-9][0-9])' >/dev/null || { echo "there is no Java 17 or later" >&2; exit 3; }
   echo "$TOP/pyflink" ;;
-*) echo "usage: $0 install|home [VERSION]" >&2; exit 2 ;;
+java-home)
+  has_jdk17 || missing "JDK 17"
+  echo "$JAVA17_HOME" ;;
+*) echo "usage: $0 install [VERSION]|home [VERSION]|java-home" >&2; exit 2 ;;
 esac

@@ -18,7 +18,7 @@ CONTROLLER=CONTROLLER://127.0.0.1:$((PORT + 1)),
 if [ "${VERSION%%.*}" -lt 4 ]; then
   CONTROLLER=
   # Their SASL calls Subject.getSubject, which always fails from Java 24 on.
-  JAVA=${JAVA:-$(echo /usr/lib/jvm/java-17-openjdk-*/bin/java)}
+  JAVA=${JAVA:-$JAVA17_HOME/bin/java}
 fi
 JAVA=${JAVA:-java}
 artifacts=(org.apache.kafka:kafka_2.13:$VERSION org.apache.kafka:kafka-tools:$VERSION org.slf4j:slf4j-{api,simple}:2.0.20)
@@ -61,7 +61,7 @@ end_broker() {
 has_ended() { ! (exec 3<>"/dev/tcp/$HOST/$PORT") && ! ps -o args= -p "$(cat "$RUN/$NAME.pid")" | grep -q kafka.Kafka; }
 case ${1:-} in
 install)
-  [ -n "$CONTROLLER" ] || command -v "$JAVA" >/dev/null || apt_install openjdk-17-jdk-headless
+  [ -n "$CONTROLLER" ] || command -v "$JAVA" >/dev/null || need_jdk17
   [ -e "$JARS/.installed" ] || maven_jars "$JARS" "${artifacts[@]}"
   rm -f "$JARS"/slf4j-{log4j12,reload4j}-* ;; # in 3.x they would take the log from slf4j-simple
 start)

@@ -38,6 +38,11 @@ need_jdk() {
     { echo "install the JDK of Java 25 or later, so that java and javac are on PATH" >&2; exit 1; }
 }
 
+# Peers that do not run on Java 25 get Debian's JDK 17, unless JAVA17_HOME names another one.
+JAVA17_HOME=${JAVA17_HOME:-$(printf '%s\n' /usr/lib/jvm/java-17-openjdk-* | tail -1)}
+has_jdk17() { [ -x "$JAVA17_HOME/bin/javac" ]; }
+need_jdk17() { has_jdk17 || apt_install openjdk-17-jdk-headless; }
+
 # go_program PACKAGE@VERSION: build a program into $BIN. It takes this module's versions of the libraries that both use,
 # so these are compiled once. The others are not optimized, which would take longer than the tests use them.
 go_program() (
