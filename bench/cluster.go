@@ -431,8 +431,9 @@ func buildPeer(ctx context.Context, s settings) (jar string, err error) {
 	if err != nil || len(sources) == 0 {
 		return "", fmt.Errorf("build the peer: no Java sources in %s", filepath.Join(s.peer, "src"))
 	}
+	javac := []string{"javac", "--release", "17", "-proc:none", "-d", "."} // Flink's scripts do not run on Java 25.
 	for _, args := range [][]string{
-		append([]string{"javac", "-proc:none", "-d", ".", "-cp", filepath.Join(s.flinkHome, "lib", "*")}, sources...),
+		append(append(javac, "-cp", filepath.Join(s.flinkHome, "lib", "*")), sources...),
 		{"jar", "cf", jar, "bench"},
 	} {
 		var errs bytes.Buffer

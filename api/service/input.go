@@ -2,7 +2,8 @@ package service
 
 import (
 	"context"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -48,15 +49,16 @@ func (in *Input[T]) Send(ctx context.Context, records ...T) (Token, error) {
 
 func (in *Input[T]) send(ctx context.Context, records []T, waits bool) (Token, error) {
 	var body strings.Builder
-	encoder := json.NewEncoder(&body)
-	encoder.SetEscapeHTML(false)
 	for i := range records {
-		if err := encoder.Encode(&records[i]); err != nil {
+		text, err := servicewire.Marshal(&records[i], jsontext.EscapeForHTML(false))
+		if errors.Is(err, servicewire.ErrNotUTF8) {
+			err = fmt.Errorf("%w: send it as []byte", err)
+		}
+		if err != nil {
 			return Token{}, fmt.Errorf("input %q: %w: record %d: %w", in.name, ErrInvalid, i+1, err)
 		}
-	}
-	if servicewire.HasReplacedBytes(body.String()) {
-		return Token{}, fmt.Errorf("input %q: %w: a string is not valid UTF-8: send it as []byte", in.name, ErrInvalid)
+		body.Write(text)
+		body.WriteByte('\n')
 	}
 	at, err := in.input.Send(ctx, strings.TrimSuffix(body.String(), "\n"), waits)
 	return Token{at}, err

@@ -15,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats/json"
 	"github.com/flink-go/flink-go/internal/engine/drops"
+	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 	"github.com/flink-go/flink-go/internal/format/timetext"
 	"github.com/flink-go/flink-go/internal/sys/clip"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
@@ -205,7 +206,7 @@ func (f *jsonFormat) standardizeTimes(value stdjson.RawMessage, t reflect.Type) 
 			return nil, fmt.Errorf("time %q: %w", clip.Text(*text, 60), err)
 		}
 		return parsed.MarshalJSON()
-	case reflect.PointerTo(t).Implements(reflect.TypeFor[stdjson.Unmarshaler]()):
+	case jsonmethods.Unmarshals(t):
 	case (t.Kind() == reflect.Slice || t.Kind() == reflect.Array) && is(&elements):
 		for i := range elements {
 			if elements[i], err = f.standardizeTimes(elements[i], t.Elem()); err != nil {

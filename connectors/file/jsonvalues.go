@@ -7,6 +7,8 @@ import (
 	"io"
 	"reflect"
 	"strings"
+
+	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 )
 
 const (
@@ -47,7 +49,7 @@ func layoutOf(head string, lineEnd byte, record reflect.Type) jsonLayout {
 	record = dereference(record)
 	isList := record.Kind() == reflect.Slice || record.Kind() == reflect.Array
 	takesAnything := record.Kind() == reflect.Interface ||
-		reflect.PointerTo(record).Implements(reflect.TypeFor[json.Unmarshaler]())
+		jsonmethods.Unmarshals(record)
 	elements := strings.TrimLeft(head[1:], jsonSpace)
 	switch {
 	case head[0] == '[' && takesAnything:

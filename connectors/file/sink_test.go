@@ -154,7 +154,9 @@ func TestSinkFaults(t *testing.T) {
 		t.Error(err)
 	}
 	type odd struct{ C map[[1]int]int }
-	if err := connectortest.Write(t, WriteJSON[odd](t.TempDir()), connectortest.Place{}, []odd{{}}, connectortest.Ending{}); err == nil || !strings.Contains(err.Error(), "unsupported type: map[[1]int]int") {
+	err := connectortest.Write(t, WriteJSON[odd](t.TempDir()), connectortest.Place{}, []odd{{map[[1]int]int{{1}: 1}}},
+		connectortest.Ending{})
+	if err == nil || !strings.Contains(err.Error(), `name must be a string within "/C"`) {
 		t.Error(err)
 	}
 	byNumber := PartitionBy("n", func(int) string { return "" })

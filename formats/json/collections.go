@@ -1,7 +1,6 @@
 package json
 
 import (
-	"encoding"
 	"encoding/base64"
 	"reflect"
 	"strconv"
@@ -142,7 +141,7 @@ func (c *parserCompiler) mapParser(t reflect.Type) parseFunc {
 // keySetter returns nil for keys that are left to encoding/json.
 func keySetter(t reflect.Type) func(key reflect.Value, name string) bool {
 	switch zero := reflect.Zero(t); {
-	case reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()):
+	case hasOwnRules(t):
 	case t.Kind() == reflect.String:
 		return func(key reflect.Value, name string) bool {
 			key.SetString(name)

@@ -3,6 +3,7 @@ package json
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"math"
 	"math/big"
@@ -62,6 +63,39 @@ type letter byte
 
 func (l *letter) MarshalText() ([]byte, error) { return []byte{'a' + byte(*l)%26}, nil }
 
+// streamed has only the methods of encoding/json/v2.
+type streamed struct{ Text string }
+
+func (s streamed) MarshalJSONTo(e *jsontext.Encoder) error {
+	return e.WriteToken(jsontext.String(s.Text))
+}
+
+func (s *streamed) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	value, err := d.ReadValue()
+	s.Text = string(value)
+	return err
+}
+
+type appended int
+
+func (a appended) AppendText(dst []byte) ([]byte, error) { return fmt.Appendf(dst, "#%d", int(a)), nil }
+
+// shouted has methods for both directions, which may count for a map's keys too.
+type shouted string
+
+func (s shouted) MarshalText() ([]byte, error) { return []byte(s + "!"), nil }
+
+func (s *shouted) UnmarshalText(text []byte) error {
+	*s = shouted(text) + "?"
+	return nil
+}
+
+type embedsByTag struct {
+	Inner Embedded                   `json:",embed"`
+	Rest  map[string]json.RawMessage `json:",embed"`
+	Skip  int                        `json:"a_,case:strict"`
+}
+
 type odd int
 
 func (o odd) IsZero() bool { return o%2 == 0 }
@@ -95,6 +129,7 @@ func recordTypes() []reflect.Type {
 		new([]upper), new(*upper), new([]verbatim), new(*verbatim), new([]letter), new(map[string]letter),
 		new([1]letter), new(inherits), new(ambiguous), new(fmt.Stringer), new(struct{ time.Time }), new(struct{ upper }),
 		new([0]int), new(odd), new(*odd), new([]*float32), new(chain), new(uintptr),
+		new(streamed), new([]streamed), new(appended), new(map[appended]int), new(map[shouted]int), new(embedsByTag),
 	} {
 		t := reflect.TypeOf(v).Elem()
 		types = append(types, t)
@@ -169,7 +204,7 @@ func compareDecodingWith(t *testing.T, decoder *Decoder, typ reflect.Type, input
 			got, data := reflect.New(typ).Interface(), []byte(input)
 			gotErr := decode(data, got)
 			clear(data) // the record must not refer to it
-			if fmt.Sprint(gotErr) != fmt.Sprint(wantErr) || !reflect.DeepEqual(got, want) {
+			if fmt.Sprint(gotErr) != fmt.Sprint(wantErr) || !sameRecord(got, want) {
 				t.Errorf("decode %.200q into %v: got %+v, %v; want %+v, %v", input, typ, got, gotErr, want, wantErr)
 			} else if wantErr == nil && way == 0 {
 				compareEncoding(t, got, want) // DeepEqual does not tell -0 from 0
@@ -178,6 +213,15 @@ func compareDecodingWith(t *testing.T, decoder *Decoder, typ reflect.Type, input
 			}
 		}
 	}
+}
+
+// sameRecord also takes NaN for itself, which a field with the option "string" can be.
+func sameRecord(got, want any) bool {
+	if reflect.DeepEqual(got, want) {
+		return true
+	}
+	text := fmt.Sprintf("%#v", want)
+	return strings.Contains(text, ":NaN}") && text == fmt.Sprintf("%#v", got)
 }
 
 var encoder = NewEncoder()

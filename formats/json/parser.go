@@ -3,6 +3,7 @@ package json
 import (
 	"encoding"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"reflect"
 	"time"
 
@@ -107,6 +108,8 @@ func (c *parserCompiler) compile(t reflect.Type) parseFunc {
 		return parseNumber
 	case hasOwnRules(t) && t.Name() == "", kind == reflect.Pointer && t.Name() != "":
 		return nil // whether the methods count depends on where the value is
+	case reflect.PointerTo(t).Implements(reflect.TypeFor[jsonv2.UnmarshalerFrom]()):
+		return nil // the method reads from a decoder of that package
 	case hasOwnRules(t):
 		return unmarshalerParser(t)
 	case kind == reflect.Struct:

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 	"github.com/flink-go/flink-go/internal/sys/lazy"
 )
 
@@ -80,9 +81,8 @@ func shapeOf(t reflect.Type, known map[reflect.Type]*shape) *shape {
 }
 
 func hasOwnRules(t reflect.Type) bool {
-	p := reflect.PointerTo(t)
-	return t == reflect.TypeFor[json.Number]() || p.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
-		p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+	return t == reflect.TypeFor[json.Number]() || jsonmethods.Unmarshals(t) ||
+		reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
 // find returns the index of the key that a name stands for, or -1.
@@ -144,7 +144,7 @@ func (l *fieldList) add(t reflect.Type, at field, enclosing []reflect.Type) {
 		if inner.Kind() == reflect.Pointer {
 			inner = inner.Elem()
 		}
-		embeds := declared.Anonymous && inner.Kind() == reflect.Struct
+		embeds := (declared.Anonymous || tag == ",embed" && declared.IsExported()) && inner.Kind() == reflect.Struct
 		if tag == "-" || !declared.IsExported() && !embeds {
 			continue
 		}

@@ -1,7 +1,6 @@
 package json
 
 import (
-	"encoding"
 	"encoding/base64"
 	"encoding/json"
 	"reflect"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 	"github.com/flink-go/flink-go/internal/format/jsonscan"
 	"github.com/flink-go/flink-go/internal/format/jsonstruct"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
@@ -123,9 +123,7 @@ func standardWriter(t place) writeFunc {
 }
 
 func encodesItself(t reflect.Type) bool {
-	p := reflect.PointerTo(t)
-	return t == reflect.TypeFor[json.Number]() || p.Implements(reflect.TypeFor[json.Marshaler]()) ||
-		p.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	return t == reflect.TypeFor[json.Number]() || jsonmethods.Marshals(t) || jsonmethods.MarshalsText(t)
 }
 
 // compile returns nil for a type that is left to encoding/json.

@@ -88,6 +88,8 @@ func appendString(dst []byte, s string) []byte {
 			dst = append(dst, '\\', byte(r))
 		case r >= '\b' && r <= '\r' && r != '\v':
 			dst = append(dst, '\\', "btn fr"[r-'\b'])
+		case r == utf8.RuneError:
+			dst = utf8.AppendRune(dst, r)
 		default:
 			dst = append(dst, '\\', 'u', hex[r>>12], hex[r>>8&15], hex[r>>4&15], hex[r&15])
 		}

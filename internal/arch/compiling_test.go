@@ -42,9 +42,8 @@ func TestOnlyTheSessionLinksAllConnectors(t *testing.T) {
 // Every package with a source compiles the methods of this type, and each of them copies it several times.
 func TestWatermarkStrategyIsSmall(t *testing.T) {
 	const limit = 5000
-	archive := strings.TrimSpace(goOutput(t, "list", "-export", "-f", "{{.Export}}", "./bench/compile"))
 	method, bytes := regexp.MustCompile(`(\d+) T .*WatermarkStrategy\[`), 0
-	for _, match := range method.FindAllStringSubmatch(goOutput(t, "tool", "nm", "-size", archive), -1) {
+	for _, match := range method.FindAllStringSubmatch(jobSymbols(t, withoutStreamMethods(t)), -1) {
 		size, _ := strconv.Atoi(match[1]) // It has only digits.
 		bytes += size
 	}

@@ -2,7 +2,6 @@ package elasticsearch
 
 import (
 	"cmp"
-	"encoding"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -14,6 +13,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats/changelog"
 	"github.com/flink-go/flink-go/internal/format/exported"
+	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 )
 
 // Option is an option of the sinks of structs.
@@ -111,15 +111,15 @@ var kindTypes = map[reflect.Kind]string{
 // mappingOf follows encoding/json. It returns the zero value where the server must guess. outer has the types that
 // contain t.
 func mappingOf(t reflect.Type, outer []reflect.Type) Field {
-	p, kind := reflect.PointerTo(t), t.Kind()
+	kind := t.Kind()
 	switch inner := append(slices.Clip(outer), t); {
 	case t == reflect.TypeFor[time.Time]():
 		return Field{Type: "date"}
 	case t == reflect.TypeFor[json.Number]():
 		return Field{Type: "double"}
-	case slices.Contains(outer, t) || p.Implements(reflect.TypeFor[json.Marshaler]()):
+	case slices.Contains(outer, t) || jsonmethods.Marshals(t):
 		return Field{}
-	case kind == reflect.String || p.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
+	case kind == reflect.String || jsonmethods.MarshalsText(t):
 		return Text
 	case kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
 		return Field{Type: "binary"}

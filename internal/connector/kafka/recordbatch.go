@@ -113,7 +113,7 @@ func (b *fetchedBatch) parseAny(i int, r *record) (end int, ok bool) {
 	}
 	r.Offset, r.NoKey, r.Tombstone = b.baseOffset+offsetDelta, r.Key == nil, r.Value == nil
 	b.setTime(r, timeDelta)
-	return len(data), i <= len(data)
+	return len(data), i == len(data)
 }
 
 func (b *fetchedBatch) setTime(r *record, timeDelta int64) {

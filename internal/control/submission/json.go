@@ -1,11 +1,15 @@
 package submission
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 )
 
 // Limits of the JSON in a request.
@@ -36,11 +40,21 @@ func decode(b []byte, v any, skip opaque) error {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		where := e.Field
 		if where == "" {
-			where = "the top"
+			where = cmp.Or(failingField(b, v), "the top")
 		}
 		return fmt.Errorf("at %s: expected %s, got %s", where, jsonName(e.Type), e.Value)
 	}
 	return err
+}
+
+// failingField returns the path that package json leaves out of the error of a type that decodes itself.
+func failingField(b []byte, v any) string {
+	err := jsonv2.Unmarshal(b, v, json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
+	e, ok := errors.AsType[*jsonv2.SemanticError](err)
+	if !ok {
+		return ""
+	}
+	return strings.Join(slices.Collect(e.JSONPointer.Tokens()), ".")
 }
 
 // jsonName describes a Go type in JSON terms, for error messages to clients.

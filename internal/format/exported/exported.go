@@ -3,10 +3,10 @@
 package exported
 
 import (
-	"encoding"
-	"encoding/json"
 	"fmt"
 	"reflect"
+
+	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 )
 
 // Check returns an error if t is or contains a struct whose data is all in unexported fields. tag is the key of the
@@ -68,7 +68,6 @@ func (c checker) fields(t reflect.Type, outer map[reflect.Type]bool) (written []
 // describesItself reports whether a type has its own encoding, or is a Protobuf message, whose unexported fields are
 // not its data.
 func describesItself(t reflect.Type) bool {
-	p := reflect.PointerTo(t)
-	return p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[encoding.TextMarshaler]()) ||
-		p.Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
+	return jsonmethods.Marshals(t) || jsonmethods.MarshalsText(t) ||
+		reflect.PointerTo(t).Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
 }

@@ -4,12 +4,14 @@ package keystore
 
 import (
 	"bytes"
+	"crypto/sha1" //nolint:gosec // The JKS format prescribes it.
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
@@ -144,12 +146,22 @@ func keyBlock(key any) (*pem.Block, error) {
 
 func loadJKS(store []byte, password string) (jks.KeyStore, error) {
 	entries := jks.New(jks.WithOrderedAliases())
-	// The digest is checked after all entries were read. Like Java, do without it if there is no password.
-	err := entries.Load(bytes.NewReader(store), []byte(password))
-	if err != nil && (password != "" || !strings.Contains(err.Error(), "invalid digest")) {
+	if password == "" {
+		store = withoutPassword(store)
+	}
+	if err := entries.Load(bytes.NewReader(store), []byte(password)); err != nil {
 		return entries, errPassword
 	}
 	return entries, nil
+}
+
+// withoutPassword gives a JKS store the digest that it would have with an empty password. Java does not check the
+// digest if it has no password, but the library always does.
+func withoutPassword(store []byte) []byte {
+	const salt = "Mighty Aphrodite" // The format puts it between the password and the content.
+	content := store[:max(len(store)-sha1.Size, 0)]
+	digest := sha1.Sum(append([]byte(salt), content...)) //nolint:gosec // See the import.
+	return slices.Concat(content, digest[:])
 }
 
 func jksPair(store []byte, password, keyPassword string) ([]*pem.Block, error) {

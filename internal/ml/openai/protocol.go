@@ -36,7 +36,8 @@ func (e embedding) parse(body []byte, n int) ([]result, error) {
 		}
 	}
 	if err := json.Unmarshal(body, &reply); err != nil {
-		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && strings.HasSuffix(wrong.Field, "Embedding") {
+		wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+		if ok && strings.Contains(wrong.Field, ".embedding") {
 			return nil, errors.New("an embedding is no list of numbers: if there is one for each token, turn on pooling")
 		}
 		return nil, err

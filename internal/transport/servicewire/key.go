@@ -70,8 +70,9 @@ func (k *Keys) Text(key any) (string, error) {
 	if k.typ.Kind() == reflect.String {
 		return reflect.ValueOf(key).Elem().String(), nil
 	}
-	text, err := json.Marshal(key)
-	if HasReplacedBytes(string(text)) {
+	text, err := Marshal(key)
+	if errors.Is(err, ErrNotUTF8) {
+		text, _ = json.Marshal(key) // It has no other fault.
 		return "", fmt.Errorf("a string in the key %.100s is not valid UTF-8", text)
 	}
 	return string(text), err

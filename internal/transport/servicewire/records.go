@@ -3,14 +3,19 @@ package servicewire
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 )
 
 // Body is a text in memory.
@@ -58,17 +63,23 @@ func DecodeRecords[T any](body Body, inArray bool) ([]T, error) {
 // withTimeFormat adds an example to an error of time.Time, because a sender need not know Go's layouts.
 func withTimeFormat(cause error) error {
 	parsing, isOfTime := errors.AsType[*time.ParseError](cause)
-	if isOfTime && parsing.Layout == time.RFC3339 || strings.Contains(cause.Error(), "Time.UnmarshalJSON") {
+	mismatch, isMismatch := errors.AsType[*json.UnmarshalTypeError](cause)
+	if isOfTime && parsing.Layout == time.RFC3339 || isMismatch && mismatch.Type == reflect.TypeFor[time.Time]() {
 		return fmt.Errorf(`%w; write a time as in RFC 3339, such as "2026-05-17T09:30:00Z"`, cause)
 	}
 	return cause
 }
 
-// withField adds the path that encoding/json leaves out for an unknown field, and for a type that decodes itself.
+// withField begins an error with the path of its field. encoding/json has none for an unknown field, or for a type that
+// decodes itself.
 func withField[T any](cause error, record io.Reader) error {
-	_, isNamed := errors.AsType[*json.UnmarshalTypeError](cause)
-	_, decodesItself := any(new(T)).(json.Unmarshaler)
-	if isNamed || decodesItself {
+	mismatch, isMismatch := errors.AsType[*json.UnmarshalTypeError](cause)
+	if isMismatch && mismatch.Field != "" {
+		return fmt.Errorf("field %q: %w", mismatch.Field, &json.UnmarshalTypeError{
+			Value: mismatch.Value, Type: mismatch.Type, Err: mismatch.Err,
+		})
+	}
+	if jsonmethods.Unmarshals(reflect.TypeFor[T]()) {
 		return cause
 	}
 	text, _ := io.ReadAll(record) // It is in memory.
@@ -114,8 +125,20 @@ func failingPath(object []byte, depth int, fails func(part []byte) bool) []strin
 	return nil
 }
 
-// HasReplacedBytes reports whether encoding/json has met a string that is not UTF-8 while it wrote a text. It replaces
-// such bytes, and so would make one key or ID of two.
-func HasReplacedBytes(text string) bool {
-	return strings.Contains(strings.ReplaceAll(text, `\\`, ""), `\ufffd`)
+var onlyUTF8 = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false))
+
+// ErrNotUTF8 is an error of Marshal.
+var ErrNotUTF8 = errors.New("a string is not valid UTF-8")
+
+// Marshal is like json.Marshal, but refuses a string that is not UTF-8. Replacing its bytes would make one key or ID of
+// two.
+func Marshal(v any, options ...json.Options) ([]byte, error) {
+	text, err := jsonv2.Marshal(v, onlyUTF8, jsonv2.JoinOptions(options...))
+	if err == nil {
+		return text, nil
+	}
+	if _, err := json.Marshal(v); err != nil {
+		return nil, err
+	}
+	return nil, ErrNotUTF8
 }

@@ -18,7 +18,7 @@ func TestABadRecordNamesItsField(t *testing.T) {
 		`{"at":"yesterday","n":1}`: `record 2: field "at": `,
 		`{"nested":{"until":"x"}}`: `record 2: field "nested.until": `,
 		`{"at":{"year":2027}}`:     `record 2: field "at": `,
-		`{"n":"1"}`:                "field event.N ",
+		`{"n":"1"}`:                `record 2: field "n": json: cannot unmarshal string into Go value of type int`,
 		`{"m":1}`:                  `record 2: json: unknown field "m"`,
 		`{"nested":{"m":{"k":1}}}`: `record 2: field "nested.m": json: unknown field`,
 		`{"at":"2027-01-02"}`:      "RFC 3339",

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/internal/format/exported"
+	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 )
 
 // Shape describes the JSON of a Go type: the whole, and then each part in order.
@@ -53,10 +54,10 @@ func jsonType(t reflect.Type) string {
 		return "string"
 	case t == reflect.TypeFor[json.Number]():
 		return "number"
-	case implements[json.Marshaler](t), implements[json.Unmarshaler](t), kind == reflect.Interface,
+	case jsonmethods.Marshals(t), jsonmethods.Unmarshals(t), kind == reflect.Interface,
 		kind == reflect.Map && t.Elem().Kind() == reflect.Interface:
 		return "any"
-	case isText(t), kind == reflect.String, kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+	case jsonmethods.MarshalsText(t), kind == reflect.String, kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
 		return "string"
 	case zero.CanInt(), zero.CanUint():
 		return "integer"

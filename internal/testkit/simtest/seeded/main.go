@@ -26,7 +26,7 @@ var patches = []patch{
 	{"runtime/rand.go", "func rand() uint64 {", random},
 	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "uint32(bubbleRand() % uint64(norder+1))"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(bubbleRand())"},
-	{"runtime/alg.go", "bootstrapRand()", "scramble(uint64(i))"},
+	{"internal/runtime/maps/runtime_alg.go", "bootstrapRand()", "(uint64(i+1) * 0x9e3779b97f4a7c15)"},
 	{"math/rand/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.bubbleRand"},
 	{"math/rand/v2/rand.go", "runtime_rand runtime.rand", "runtime_rand runtime.bubbleRand"},
 	{"os/tempfile.go", "runtime_rand runtime.rand", "runtime_rand runtime.systemRand"},

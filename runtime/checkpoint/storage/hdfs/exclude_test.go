@@ -78,15 +78,14 @@ func TestTheDeadNodeOfAPipelineIsExcluded(t *testing.T) {
 	}
 }
 
-func TestEncryptedAndErasureCodedFilesAreRefused(t *testing.T) {
-	for field, want := range map[protowire.Number]string{15: "encryption zone", 17: "erasure coded"} {
-		var status hdfs.FileStatus
-		partial := proto.UnmarshalOptions{AllowPartial: true}
-		if err := partial.Unmarshal(hadoop.Message{}.With(field, nil), &status); err != nil {
-			t.Fatal(err)
-		}
-		if err := checkSupported(&status); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want %s", err, want)
-		}
+func TestEncryptedFilesAreRefused(t *testing.T) {
+	const fieldEncryption = 15
+	var status hdfs.FileStatus
+	partial := proto.UnmarshalOptions{AllowPartial: true}
+	if err := partial.Unmarshal(hadoop.Message{}.With(fieldEncryption, nil), &status); err != nil {
+		t.Fatal(err)
+	}
+	if err := checkUnencrypted(&status); err == nil || !strings.Contains(err.Error(), "encryption zone") {
+		t.Errorf("got %v", err)
 	}
 }

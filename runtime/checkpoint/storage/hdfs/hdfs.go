@@ -78,14 +78,15 @@ func (s *store) path(name string) string { return path.Join(s.top, name) }
 
 func statusOf(info fs.FileInfo) *hdfs.FileStatus { return info.Sys().(*hdfs.FileStatus) }
 
-// checkSupported rejects encrypted and erasure-coded files, whose blocks the library would treat as plain data.
-func checkSupported(file *hdfs.FileStatus) error {
-	switch {
-	case file.GetFileEncryptionInfo() != nil:
+// errErasureCoded replaces the library's error, which has no remedy.
+var errErasureCoded = sqlerr.Unsupported("the file is erasure coded, which is not supported: use a directory with " +
+	"replication")
+
+// checkUnencrypted rejects encrypted files, whose blocks the library would treat as plain data.
+func checkUnencrypted(file *hdfs.FileStatus) error {
+	if file.GetFileEncryptionInfo() != nil {
 		return sqlerr.Unsupported("the file is in an HDFS encryption zone, which is not supported: use a directory " +
 			"outside it")
-	case file.GetEcPolicy() != nil:
-		return sqlerr.Unsupported("the file is erasure coded, which is not supported: use a directory with replication")
 	}
 	return nil
 }

@@ -59,13 +59,16 @@ func (r *reader) withRetries(step func() error) error {
 
 func (r *reader) open() error {
 	f, err := r.session.Open(r.name)
+	if errors.Is(err, hdfs.ErrErasureCoded) {
+		return errErasureCoded
+	}
 	if err != nil {
 		return err
 	}
 	if f.Stat().IsDir() {
 		return errors.New("it is a folder, not a file")
 	}
-	if err := checkSupported(statusOf(f.Stat())); err != nil {
+	if err := checkUnencrypted(statusOf(f.Stat())); err != nil {
 		return err
 	}
 	r.file, r.position = f, 0

@@ -89,14 +89,19 @@ func (w *writer) begin() (err error) {
 	tmp := path.Join(dir, storage.UnfinishedPrefix+rand.Text())
 	w.tmp = append(w.tmp, tmp)
 	// Replication and block size are the server's defaults.
-	if w.file, err = w.session.Create(tmp); err != nil {
+	w.file, err = w.session.Create(tmp)
+	if errors.Is(err, hdfs.ErrErasureCoded) {
+		w.err = errErasureCoded
+		return w.err
+	}
+	if err != nil {
 		return err
 	}
 	info, err := w.session.Stat(tmp)
 	if err != nil {
 		return err
 	}
-	if w.fileID, w.err = statusOf(info).GetFileId(), checkSupported(statusOf(info)); w.err != nil {
+	if w.fileID, w.err = statusOf(info).GetFileId(), checkUnencrypted(statusOf(info)); w.err != nil {
 		return w.err
 	}
 	if err := w.session.Chmod(tmp, fileMode); err != nil {
