@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/bench/internal/measure"
-	"github.com/flink-go/flink-go/test/chaos/ledger"
 	"github.com/flink-go/flink-go/test/chaos/machine"
 )
 
@@ -69,8 +68,9 @@ func haRun(ctx context.Context, s settings, c bcase) ([]line, error) {
 		return nil, err
 	}
 	const partitions = 2
-	exact, err := m.Run(ctx, machine.Audit{Plan: ledger.Plan{Seed: 1, Partitions: partitions, Records: endless / partitions, Keys: 1000}, Parallelism: 2,
-		Rate: haRate / partitions, Settings: []string{every}}, "", "out")
+	exact, err := m.Run(ctx, machine.Audit{Seed: 1, Partitions: partitions, Records: endless / partitions, Keys: 1000,
+		Parallelism: 2,
+		Rate:        haRate / partitions, Settings: []string{every}}, "", "out")
 	if err != nil {
 		return nil, err
 	}

@@ -108,7 +108,7 @@ func (c *adaptiveCluster) event(t *testing.T, words []string) {
 }
 
 func (c *adaptiveCluster) submit(name, mode string, lower, upper int) {
-	j := &adaptiveJob{name: name, Claim: Claim{Job: core.NewJobID(), Has: upper, Movable: true}}
+	j := &adaptiveJob{name: name, Job: core.NewJobID(), Has: upper, Movable: true}
 	if mode != "fixed" {
 		j.Adaptivity = Adaptivity{
 			Enabled: true, Reactive: mode == "reactive", Stabilization: time.Minute, Cooldown: 30 * time.Second,
@@ -229,8 +229,10 @@ func TestMovesThatWouldWaitInVainAreSuperseded(t *testing.T) {
 		"a move that cannot be given up":   {Moving{Slots: 4, Own: true, Certain: true}, false, lacks, 3, 0, Stay},
 		"a new leader without all reports": {Moving{Slots: 2, Planned: true}, false, runs, 3, 0, Stay},
 	} {
-		claim := Claim{Has: 4, Movable: true, Move: &c.move, Condition: c.condition}
-		claim.Enabled = !c.fixed
+		claim := Claim{
+			Has: 4, Movable: true, Move: &c.move, Condition: c.condition,
+			Enabled: !c.fixed,
+		}
 		cluster := slots.Inventory{
 			Slots: c.held + c.free, Free: c.free, Jobs: map[core.JobID]slots.Holding{{}: {Needed: 4, Held: c.held}},
 		}
@@ -271,7 +273,7 @@ func TestFitKeepsBoundsAndTies(t *testing.T) {
 // An old worker keeps its slot until it has removed its state, which takes a while if that is large.
 func TestJobLeavesADrainingTaskManagerOnce(t *testing.T) {
 	var a Adapter
-	claim := Claim{Has: 2, Movable: true, Condition: Condition{Live: true, Steady: true}}
+	claim := Claim{Has: 2, Movable: true, Live: true, Steady: true}
 	decide := func(held, leaving int) Action {
 		holdings := map[core.JobID]slots.Holding{{}: {Needed: 2, Held: held, Leaving: leaving}}
 		cluster := slots.Inventory{Slots: held + 1, Free: 1, Jobs: holdings}

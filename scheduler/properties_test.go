@@ -149,7 +149,7 @@ func (m *model) takeOver(t *rapid.T, run int, tms []core.ResourceID) {
 			if on != tm {
 				continue
 			}
-			r := ReportedAttempt{TaskUpdate: TaskUpdate{Attempt: a, State: core.ExecutionRunning}}
+			r := ReportedAttempt{Attempt: a, State: core.ExecutionRunning}
 			for _, s := range m.held {
 				if s.Alloc == m.allocation[a] {
 					r.Slot = s
@@ -164,7 +164,7 @@ func (m *model) takeOver(t *rapid.T, run int, tms []core.ResourceID) {
 		}
 		for a, on := range m.done {
 			if on == tm && !forgets {
-				reported = append(reported, ReportedAttempt{TaskUpdate: TaskUpdate{Attempt: a, State: core.ExecutionFinished}})
+				reported = append(reported, ReportedAttempt{Attempt: a, State: core.ExecutionFinished})
 			}
 		}
 		x.Reported(tm, reported)

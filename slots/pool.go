@@ -401,7 +401,7 @@ func (p *Pool) Adopt(now time.Time, adopted []PoolSlot, serves map[core.Allocati
 			free = append(free, s)
 			continue
 		}
-		r := &poolRequest{PoolRequest: PoolRequest{ID: id, Prefer: a.Alloc, PreferOn: a.Slot.Resource}, slot: s}
+		r := &poolRequest{ID: id, Prefer: a.Alloc, PreferOn: a.Slot.Resource, slot: s}
 		p.requests[id], s.request = r, r
 		p.required[r.Profile]++
 	}

@@ -86,7 +86,7 @@ func TestSharedRegistryProtectsOtherEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	change := func(action, name string, revision int64, value []byte) rest.TopicChange {
-		return rest.TopicChange{TopicEntry: rest.TopicEntry{Name: name, Revision: revision, Value: value}, Action: action}
+		return rest.TopicChange{Name: name, Revision: revision, Value: value, Action: action}
 	}
 	for want, c := range map[string]rest.TopicChange{
 		"belongs to job " + local.String(): change(rest.TopicDeleteIfEmpty, "local", revision, nil),

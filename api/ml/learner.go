@@ -81,10 +81,8 @@ func Train[T, Features any](
 	(*plan.Stream)(s).RequireFunction("Train", example)
 	fields, err := govalue.FieldsOf(reflect.TypeFor[Features]())
 	t := &trainer[T, Features]{
-		Config: learn.Config{
-			Algorithm: learn.Algorithm(l.Algorithm), LearningRate: l.LearningRate, L2: l.L2, Standardize: !l.Unscaled,
-			Clusters: l.K,
-		},
+		Algorithm: learn.Algorithm(l.Algorithm), LearningRate: l.LearningRate, L2: l.L2, Standardize: !l.Unscaled,
+		Clusters: l.K,
 		interval: cmp.Or(l.PublishInterval, learn.DefaultInterval), example: example, fields: fields,
 		state: state.NewValue[learn.State]("model"),
 	}

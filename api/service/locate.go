@@ -61,6 +61,7 @@ func (l *locator) locate(ctx context.Context, name servicewire.Name) (*servicewi
 	defer cancel()
 	at := l.next.Load()
 	base := l.bases[at%uint32(len(l.bases))]
+	//nolint:gosec // Name.Check has refused slashes and a leading dot.
 	found, err := l.ask(ctx, base.JoinPath("v1", string(name.Kind)+"s", name.Text, "location").String())
 	if err == nil {
 		return found, nil

@@ -56,7 +56,7 @@ func TimestampsMillis[T any](of func(*T) int64) WatermarkStrategy[T] {
 // SourceTime keeps the event time that the source gave the record, such as the time of a message in its log. A record
 // without one fails the attempt.
 func SourceTime[T any]() WatermarkStrategy[T] {
-	rules := &watermarkRules{Strategy: sources.Strategy{SourceTime: true, Idle: DefaultIdle}, made: true}
+	rules := &watermarkRules{SourceTime: true, Idle: DefaultIdle, made: true}
 	return WatermarkStrategy[T]{rules: rules}
 }
 

@@ -115,7 +115,7 @@ func TestARestoreOnPurposeTakesANewDirectory(t *testing.T) {
 func TestASavepointIsNotRestoredOntoABareMountPoint(t *testing.T) {
 	top := t.TempDir()
 	o := output{dir: top + "/out", owner: owner{job: "new"}}
-	o.used = []usedDirectory{{directory: directory{Path: o.dir, ID: 1, Mount: top}}}
+	o.used = []usedDirectory{{Path: o.dir, ID: 1, Mount: top}}
 	wantOutOfSight(t, o.dir, o.checkRestored(o.dir))
 	must(t, os.Remove(top))
 	wantOutOfSight(t, o.dir, o.checkRestored(o.dir))

@@ -18,7 +18,7 @@ func Head(ctx context.Context, info Info, limit int) (text []byte, whole bool, e
 	if err != nil {
 		return nil, false, err
 	}
-	o := &openPart{part: part{Path: info.Path, To: info.Size, Size: info.Size}}
+	o := &openPart{Path: info.Path, To: info.Size, Size: info.Size}
 	if o.file, err = fs.open(ctx, name); err != nil {
 		return nil, false, err
 	}

@@ -303,10 +303,11 @@ func (o *output) end(p *activePart) (*fullPart, error) {
 		return nil, o.fail(err)
 	}
 	subtask := o.ctx.SubtaskIndex()
-	full := &fullPart{fs: o.fs, dir: o.dir, held: o.held, file: p.stop(), pendingPart: pendingPart{
+	full := &fullPart{
+		fs: o.fs, dir: o.dir, held: o.held, file: p.stop(),
 		Dir: o.fs.location(o.dir), File: o.owner.hiddenName(subtask, p.number) + pending,
 		Subtask: subtask, Number: p.number, Suffix: o.c.suffix, Size: p.size,
-	}}
+	}
 	if o.hasUniqueNames() {
 		full.Name = fmt.Sprintf("%spart-%d-%d-%s%s", p.partition, subtask, p.number, o.owner.random, o.c.suffix)
 	}

@@ -91,7 +91,7 @@ func (b *bucket) ReadDir(_ context.Context, dir, prefix string) (found []storage
 	for _, key := range slices.Sorted(maps.Keys(objects)) {
 		if below, ok := strings.CutPrefix(key, strings.TrimPrefix(dir+"/", "./")); ok && strings.HasPrefix(below, prefix) {
 			name, _, isDir := strings.Cut(below, "/")
-			found = append(found, storage.FileInfo{Entry: storage.Entry{Name: name, Dir: isDir, Size: int64(len(objects[key]))}})
+			found = append(found, storage.FileInfo{Name: name, Dir: isDir, Size: int64(len(objects[key]))})
 		}
 	}
 	return slices.CompactFunc(found, func(a, b storage.FileInfo) bool { return a.Name == b.Name }), nil

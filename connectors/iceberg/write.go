@@ -87,7 +87,7 @@ func IndexMemory(bytes int64) WriteOption { return func(c *writeConfig) { c.Inde
 func configure(
 	catalog Catalog, table string, t reflect.Type, key []string, options []WriteOption,
 ) (icebergsink.Config, *icebergsink.Record) {
-	c := writeConfig{Config: icebergsink.Config{Catalog: catalog.config, IgnoresUnderscores: true}}
+	c := writeConfig{Catalog: catalog.config, IgnoresUnderscores: true}
 	for _, apply := range options {
 		apply(&c)
 	}

@@ -66,7 +66,7 @@ func (s *NettyServer) openMark(reconciles bool) {
 	defer s.mu.Unlock()
 	barriers := s.journals[0].barriers
 	b := &barriers[len(barriers)-1]
-	offer := epoch.Offer{Mark: epoch.Mark{Checkpoint: b.Checkpoint, Torn: true}, Last: b.Last}
+	offer := epoch.Offer{Checkpoint: b.Checkpoint, Torn: true, Last: b.Last}
 	switch m := &s.marks; {
 	case reconciles:
 		m.since = epoch.Unpublished

@@ -40,8 +40,10 @@ func TestGoodbyeReachesARestartedPublisher(t *testing.T) {
 	source := &NettySource[uint64]{in: in}
 	source.handler = scriptedWatch{script: func(changed func(Publisher, bool)) {
 		for i, r := range attempts {
-			p := Publisher{Subtasks: []RegisterRecord{*r.record()}}
-			p.Parallelism = 1
+			p := Publisher{
+				Subtasks:    []RegisterRecord{*r.record()},
+				Parallelism: 1,
+			}
 			changed(p, true)
 			r.until("the publisher acknowledges the goodbye", in.goodbyesDone)
 			source.clients.Wait()

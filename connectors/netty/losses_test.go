@@ -13,7 +13,7 @@ import (
 func TestLossesAreReportedOnce(t *testing.T) {
 	in := &inbox{receiver: newReceiver(t, &hello{Delivery: AtLeastOnce, OnMissing: SkipToEarliest})}
 	served := topicwire.StreamWelcome{Shares: []topicwire.Share{{Number: 9}}, Missing: &topicwire.Gap{First: 3, Last: 9}}
-	in.connected(&subscription.Conn{Welcome: topicwire.Welcome{Streams: []topicwire.StreamWelcome{served}}})
+	in.connected(&subscription.Conn{Streams: []topicwire.StreamWelcome{served}})
 	for range 2 {
 		if err := in.subtasksEnded(map[topicwire.StreamID]subscription.End{{}: {Number: 50}}); err != nil {
 			t.Fatal(err)

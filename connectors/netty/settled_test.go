@@ -10,7 +10,7 @@ import (
 func TestOnlyASettledSubscriberWithoutNewsSleepsOn(t *testing.T) {
 	offer := func(since, checkpoint int64) epoch.Offer {
 		stamp := epoch.Stamp{"table t": {From: since, To: checkpoint}}
-		return epoch.Offer{Mark: epoch.Mark{Checkpoint: checkpoint, Stamp: stamp}, Last: uint64(10 * checkpoint)}
+		return epoch.Offer{Checkpoint: checkpoint, Stamp: stamp, Last: uint64(10 * checkpoint)}
 	}
 	for name, change := range map[string]func(*NettyServerHandler){
 		"":                            func(*NettyServerHandler) {},

@@ -26,7 +26,7 @@ type inspection struct {
 }
 
 func inspect(data []byte, s *shape, supplied ...string) inspection {
-	in := inspection{Scanner: jsonscan.Scanner{Text: rawmem.String(data), Lenient: true}, supplied: supplied}
+	in := inspection{Text: rawmem.String(data), Lenient: true, supplied: supplied}
 	in.visit(s, in.Space(0), true)
 	if in.rewritten != nil {
 		in.rewritten = append(in.rewritten, data[in.copied:]...)

@@ -15,7 +15,7 @@ import (
 func sqlOperators(plan string, calls ...string) ([]Operator, *graph.JobGraph) {
 	sum := sqlstate.Operator{Role: sqlstate.Groups, Inputs: []sqlstate.Input{{Origins: []string{"join"}, Retracts: true, Replayable: true}}}
 	for _, name := range calls {
-		sum.Calls = append(sum.Calls, sqlstate.Call{Term: sqlstate.Term{ID: name, Text: name}})
+		sum.Calls = append(sum.Calls, sqlstate.Call{ID: name, Text: name})
 	}
 	var was []Operator
 	job := new(graph.JobGraph)

@@ -12,7 +12,7 @@ func TypeFor(record reflect.Type) (Type, error) {
 	layout := rawmem.LayoutOf(record)
 	return newRecordType(recordType{
 		record:   records.TypeFor(record),
-		newBatch: func(h *batchPool) batch { return &untypedBatch{Batch: Batch[struct{}]{pool: h}, layout: &layout} },
+		newBatch: func(h *batchPool) batch { return &untypedBatch{pool: h, layout: &layout} },
 		newWriter: func(w *writer, c *WriterConfig) any {
 			n := &untypedWriter{Wrapper: records.Wrap(w), w: w}
 			if c.Select == SelectPartition {

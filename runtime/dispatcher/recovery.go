@@ -292,7 +292,9 @@ func (d *Dispatcher) showAsFailed(r *jobManagerRunner, rec *record, cause error)
 	}
 	final = r.archiveChanges(d.archiveMoves(r, final))
 	final.Unrecoverable = true
-	refused := &unrecoverableJob{archived: archived{id: r.job.ID, digest: r.digest, status: core.JobFailed, program: r.job.Program.Blob}, record: rec}
+	refused := &unrecoverableJob{
+		id: r.job.ID, digest: r.digest, status: core.JobFailed, program: r.job.Program.Blob, record: rec,
+	}
 	result, err := newResult(r.digest, r.job.Program.Blob, final)
 	if err != nil { // the graph cannot be encoded; not expected, since it was decoded from JSON
 		final.Graph, final.Vertices = nil, nil

@@ -156,7 +156,7 @@ func (f *feed) readEdge(e *Edge, l *Locations) error {
 				return fmt.Errorf("the output of subtask %d of vertex %s has no location", producer, e.Producer)
 			}
 			slice := partition.Slice{
-				ID:      partition.ID{Vertex: e.Producer, Output: e.Output, Subtask: producer},
+				Vertex: e.Producer, Output: e.Output, Subtask: producer,
 				Attempt: int(e.Location.Attempt[producer]),
 			}
 			slice.From, slice.To = e.Subpartitions(producer)

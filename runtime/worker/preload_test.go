@@ -52,7 +52,7 @@ func TestPreloadingFallsBack(t *testing.T) {
 	c, restored := keeping(nil)
 	keys, node := make(chan int, 2), c.Chains[c.Job.Vertices[0].ID].Nodes[0]
 	node.Stateful, node.New = true, func(ctx *operator.Context, _ []any) (operator.Instance, error) {
-		h := &hoarder{keeper: keeper{ctx: ctx, restored: restored}, keys: keys}
+		h := &hoarder{ctx: ctx, restored: restored, keys: keys}
 		return operator.Instance{Source: h, Lifecycle: h}, nil
 	}
 	files := func(cfg *HostConfig) { cfg.Storage = storage.NewRegistry(nil) }

@@ -47,10 +47,11 @@ func (r *run) newName(prefix string, rng *rand.Rand) string {
 
 func (r *run) drawJob(prefix string, publisher *job, rng *rand.Rand) *job {
 	name := r.newName(prefix, rng)
-	j := &job{parallelism: 1 + rng.IntN(maxParallelism), publisher: publisher, Job: model.Job{
+	j := &job{
+		parallelism: 1 + rng.IntN(maxParallelism), publisher: publisher,
 		Name: name, Outside: filepath.Join(r.dir, outsideFile), Output: filepath.Join(r.dir, "shared/output", name),
 		First: r.outside.head(), FlakyCommits: rng.IntN(4) == 0,
-	}}
+	}
 	j.settings, j.files = drawSettings(rng), map[string]outputFile{}
 	if publisher != nil {
 		j.Subscribe, j.Delivery = publisher.Name, oneOf(rng, "exactly-once", "exactly-once", "exactly-once-committed")

@@ -526,7 +526,7 @@ func TestHAJobsSurviveFullRestart(t *testing.T) {
 			r := start(t, n, "high-availability.takeover-timeout=10 s")
 			over := map[string]string{} // jobs that had ended, and how
 			for state, rate := range map[string]int{"FINISHED": 0, "CANCELED": 1} {
-				a := machine.Audit{Plan: ledger.Plan{Seed: 1, Partitions: 1, Records: 100, Keys: 10}, Parallelism: 1, Rate: rate}
+				a := machine.Audit{Seed: 1, Partitions: 1, Records: 100, Keys: 10, Parallelism: 1, Rate: rate}
 				job, err := r.m.Run(t.Context(), a, "", "ended/"+state)
 				if err != nil {
 					t.Fatal(err)
@@ -580,7 +580,8 @@ func TestHAJobsStartAndEndOnceAcrossFailovers(t *testing.T) {
 		err error
 	}
 	for n := range prereq.Size(3, 60) {
-		a := machine.Audit{Plan: ledger.Plan{Seed: uint64(n), Partitions: 2, Records: uint64(50 + random.IntN(300)), Keys: 10}, Parallelism: 2, Rate: 300 * random.IntN(2),
+		a := machine.Audit{Seed: uint64(n), Partitions: 2, Records: uint64(50 + random.IntN(300)), Keys: 10,
+			Parallelism: 2, Rate: 300 * random.IntN(2),
 			Settings: []string{"execution.checkpointing.interval=100 ms"}}
 		out := fmt.Sprintf("out/%d", n)
 		p := r.leader()

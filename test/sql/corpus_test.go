@@ -220,7 +220,7 @@ func similarValues(want, got, column string) bool {
 
 func TestJudgeRefusesWrongAnswers(t *testing.T) {
 	one, two := "1.0", "2.0"
-	c := testCase{recording: recording{Ordered: true, Columns: []string{"x DOUBLE"}, rows: []row{{&one}, {&two}}}}
+	c := testCase{Ordered: true, Columns: []string{"x DOUBLE"}, rows: []row{{&one}, {&two}}}
 	for changes, right := range map[string]bool{
 		"+I 1.0,+I 3.0,-U 3.0,+U 2.0000000000000004": true, "+I 1.0": false, "+I 2.0,+I 1.0": false,
 		"+I 1.0,+I 2.0,+I 2.0": false, "+I 1.0,+I 2.001": false, "+I 1.0,+I 2": false, "-D 3.0,+I 1.0,+I 2.0": false,
@@ -233,7 +233,7 @@ func TestJudgeRefusesWrongAnswers(t *testing.T) {
 			t.Errorf("%s: got %v", changes, err)
 		}
 	}
-	c = testCase{script: "SELECT typo FROM t;", words: []string{"typo"}, recording: recording{Error: "no column"}}
+	c = testCase{script: "SELECT typo FROM t;", words: []string{"typo"}, Error: "no column"}
 	if c.judge(nil, errors.New("wrong\n  SELECT typo FROM t;")) == nil ||
 		c.judge(nil, errors.New("no column 'typo'")) != nil {
 		t.Error("a quoted script must not name the mistake, and a message must")

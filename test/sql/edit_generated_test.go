@@ -68,10 +68,9 @@ func newEditedJob(t *testing.T, random *rand.Rand, s *editable) *editedJob {
 	j := &editedJob{
 		Rand: random, t: t, script: s, files: map[string][]record{}, live: map[string][]fact{},
 		read: map[string]int{}, written: map[string]map[string]sinkRow{}, stored: map[string]map[string]string{},
-		log: map[int]map[int64]int{}, oracle: oracle{
-			facts: map[bool]map[int64]fact{false: {}, true: {}}, regions: map[int64]int64{},
-			promises: map[string]*promise{}, logged: map[int]map[int64]int{},
-		},
+		log:   map[int]map[int64]int{},
+		facts: map[bool]map[int64]fact{false: {}, true: {}}, regions: map[int64]int64{},
+		promises: map[string]*promise{}, logged: map[int]map[int64]int{},
 	}
 	j.job, j.graph = j.plan(s)
 	j.harness = streamtest.New(t, j.build)

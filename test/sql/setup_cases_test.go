@@ -70,8 +70,10 @@ func generatedWorkloads(t *testing.T) (all []*workload) {
 			seed += i % 8 / 4 * rewriteSeeds
 		}
 		s := newScenario(seed)
-		c := testCase{mode: mode, script: s.files(t, mode == "streaming", 1) + s.query() + ";"}
-		c.Columns = []string{"a INT", "b INT", "s STRING"}
+		c := testCase{
+			mode: mode, script: s.files(t, mode == "streaming", 1) + s.query() + ";",
+			Columns: []string{"a INT", "b INT", "s STRING"},
+		}
 		if mode == "batch" {
 			c.script = batchMode + c.script
 		}

@@ -35,7 +35,7 @@ type binding struct {
 }
 
 func newBinding(h *handle, sc *keyed.Scope) (b *binding, err error) {
-	b = &binding{owner: h, scope: sc, valueType: backend.TypeOf(h.value), sweeper: sweeper{ttl: h.ttl}}
+	b = &binding{owner: h, scope: sc, valueType: backend.TypeOf(h.value), ttl: h.ttl}
 	stored := h.value
 	if h.ttl != nil {
 		stored = h.timed

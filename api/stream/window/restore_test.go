@@ -30,7 +30,7 @@ func newAttemptWith(
 ) *attempt {
 	t.Helper()
 	nodes := rigProgram(t, func(in *stream.Stream[click]) { stream.Discard(Counts(stream.KeyBy(in, clickKey), spec)) })
-	a := &attempt{rig: rig[click, Result[int64, int64]]{task: newRigTask(), out: &gather[Result[int64, int64]]{}, route: routeBy(clickKey, subtasks)}}
+	a := &attempt{task: newRigTask(), out: &gather[Result[int64, int64]]{}, route: routeBy(clickKey, subtasks)}
 	for i := range subtasks {
 		ctx := &operator.Context{Operator: core.OperatorID{1}, Name: "it", Subtask: i, Parallelism: subtasks,
 			MaxParallelism: core.DefaultMaxParallelism, Task: a.task, Log: slog.New(slog.DiscardHandler)}

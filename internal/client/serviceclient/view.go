@@ -20,7 +20,7 @@ type View struct {
 
 // OpenView finds a view. Shapes that are nil fit any.
 func (c *Client) OpenView(ctx context.Context, name string, key, value servicewire.Shape) (*View, error) {
-	v := &View{handle: handle{client: c, name: servicewire.Name{Kind: servicewire.View, Text: name}}}
+	v := &View{client: c, name: servicewire.Name{Kind: servicewire.View, Text: name}}
 	v.check = func(d *servicewire.Description) error {
 		if key != nil && !slices.Equal(key, d.Key) {
 			return servicewire.Mismatch.Because("the client's key is %s, but the job's is %s", key, d.Key)

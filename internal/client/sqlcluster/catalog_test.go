@@ -69,7 +69,7 @@ func TestCreateReportsAFailureAtTheFirstRows(t *testing.T) {
 			t.Fatal(err)
 		}
 		warning := ""
-		w := watch{Change: catalog.Change{Action: catalog.Create, Name: "t", To: to}, began: time.Now()}
+		w := watch{Action: catalog.Create, Name: "t", To: to, began: time.Now()}
 		_, err = w.await(t.Context(), client, false, func(text string) { warning = text })
 		if (err != nil) != (then == "FAILED") || !strings.Contains(fmt.Sprint(err, warning), "boom") {
 			t.Errorf("%s: error %v, warning %q", then, err, warning)

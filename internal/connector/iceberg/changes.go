@@ -104,7 +104,7 @@ func (f *Follower) Changes(ctx context.Context, c Cursor) (changes Changes, err 
 		} else if !removes {
 			filter := t.newFilter(t.schema, bounds)
 			for _, file := range slices.DeleteFunc(added, func(f DataFile) bool { return !filter.admits(&f) }) {
-				changes.Added = append(changes.Added, Part{Task: Task{File: file, Snapshot: to.ID}})
+				changes.Added = append(changes.Added, Part{File: file, Snapshot: to.ID})
 			}
 			return changes.ordered(true), nil
 		}

@@ -121,7 +121,8 @@ func TestStateOfVersion1(t *testing.T) {
 		t.Errorf("got the progress %+v and the error %v", p, err)
 	}
 	partition := [][]byte{{7, 0, 0, 0}, nil, {}}
-	want := split{Version: 1, UUID: "u", Schema: 3, Past: true, Task: Task{
+	want := split{
+		Version: 1, UUID: "u", Schema: 3, Past: true,
 		File: DataFile{
 			Path: "s3://b/d", Spec: 1, Partition: partition, Rows: 9, Size: 300 << 20, Sequence: 4, FirstRowID: new(int64(0)),
 		},
@@ -133,7 +134,7 @@ func TestStateOfVersion1(t *testing.T) {
 			{Content: EqualityDeletes, Path: "s3://b/e", Rows: 1, Size: 500, Sequence: 6, EqualityIDs: []int{1}},
 		},
 		Snapshot: 9007199254740993, To: 128 << 20,
-	}}
+	}
 	got, row, err := decodeSplit(stream.Split{Data: stored.Split, Position: []byte(stored.Position)})
 	if err != nil || row != 5 || !reflect.DeepEqual(got, want) {
 		t.Errorf("got the split %+v at row %d, and the error %v", got, row, err)

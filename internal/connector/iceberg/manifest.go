@@ -265,7 +265,8 @@ const (
 
 func decodeEntry(stored ice.ManifestEntry, spec *ice.PartitionSpec, types []ice.Type) (e entry, err error) {
 	f, zero := stored.DataFile(), new(int64)
-	e = entry{status: stored.Status(), snapshot: stored.SnapshotID(), DataFile: DataFile{
+	e = entry{
+		status: stored.Status(), snapshot: stored.SnapshotID(),
 		Content: Content(f.ContentType()), Path: f.FilePath(), Spec: spec.ID(), Rows: f.Count(), Size: f.FileSizeBytes(),
 		Sequence: max(stored.SequenceNum(), 0), FileSequence: *cmp.Or(stored.FileSequenceNum(), zero),
 		FirstRowID: f.FirstRowID(), SortOrder: f.SortOrderID(), EqualityIDs: f.EqualityFieldIDs(),
@@ -274,7 +275,7 @@ func decodeEntry(stored ice.ManifestEntry, spec *ice.PartitionSpec, types []ice.
 			f.ColumnSizes(), f.ValueCounts(), f.NullValueCounts(), f.NaNValueCounts(),
 			f.LowerBoundValues(), f.UpperBoundValues(), f.SplitOffsets(),
 		},
-	}}
+	}
 	if len(f.KeyMetadata()) > 0 {
 		return e, sqlerr.Unsupported("it is encrypted, which is not supported")
 	}

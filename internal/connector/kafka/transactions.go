@@ -115,7 +115,7 @@ func decodePrepared(t stream.Transaction) (data prepared, err error) {
 
 // setUpSpare takes a new epoch of a free transactional ID. The previous ID cannot serve: its transaction stays open
 // until its checkpoint completes.
-func (x *transactions) setUpSpare() { x.claimSpare(&transaction{identity: identity{ID: x.ids.take()}}) }
+func (x *transactions) setUpSpare() { x.claimSpare(&transaction{ID: x.ids.take()}) }
 
 func (x *transactions) claimSpare(t *transaction) {
 	x.running.Go(func() {

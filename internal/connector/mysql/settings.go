@@ -88,7 +88,7 @@ func (s Settings) tlsConfig(address string) (c *tls.Config, err error) {
 	if c.ServerName == "" {
 		c.ServerName, _, _ = net.SplitHostPort(address)
 	}
-	c.InsecureSkipVerify = s.TLSMode != VerifyIdentity
+	c.InsecureSkipVerify = s.TLSMode != VerifyIdentity //nolint:gosec // The user has chosen that mode.
 	if s.TLSMode == VerifyCA {
 		c.VerifyConnection = func(state tls.ConnectionState) error {
 			options := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool()}

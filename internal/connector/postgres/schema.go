@@ -237,7 +237,7 @@ func (c *capture) trackTables(ctx context.Context, conn *pgx.Conn) (err error) {
 		if state.Schema == nil {
 			state.Schema = &tableSchema{Columns: map[string]columnSchema{}}
 			for name, number := range state.Columns {
-				state.Schema.Columns[name] = columnSchema{Column: dbschema.Column{ID: number}}
+				state.Schema.Columns[name] = columnSchema{ID: number}
 			}
 			if state.Partitions != nil {
 				state.Schema.Partitions = map[uint32]partitionSchema{}

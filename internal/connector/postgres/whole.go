@@ -211,7 +211,7 @@ func (w *whole) decode(ctx context.Context, tx *pglogrepl.BeginMessage, message 
 	case *pglogrepl.TruncateMessage:
 		for _, oid := range m.RelationIDs {
 			if l := w.layouts[oid]; l != nil {
-				w.emit(&dblog.Event{Kind: dblog.Truncated, Name: dblog.Name{Schema: l.Namespace, Table: l.RelationName}})
+				w.emit(&dblog.Event{Kind: dblog.Truncated, Schema: l.Namespace, Table: l.RelationName})
 			}
 		}
 	}

@@ -76,11 +76,11 @@ func (w *Writer) finish(ctx context.Context, job Job, a *archive) error {
 }
 
 func (w *Writer) abandoned(job Job, status core.JobStatus, end time.Time) *archive {
-	a := &archive{ArchivedJob: scheduler.ArchivedJob{
+	a := &archive{
 		ID: job.ID, Name: job.Name, Status: status, Start: job.Submitted.UnixMilli(), End: end.UnixMilli(),
 		Timestamps: map[core.JobStatus]int64{status: end.UnixMilli()}, Graph: shipped.Redacted(job.JobGraph),
 		Checkpoints: &scheduler.ArchivedCheckpoints{},
-	}}
+	}
 	for _, v := range job.Vertices {
 		subtasks := make([]scheduler.ArchivedSubtask, v.Parallelism)
 		a.Vertices = append(a.Vertices, scheduler.ArchivedVertex{Subtasks: subtasks})

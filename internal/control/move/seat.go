@@ -72,14 +72,14 @@ const (
 
 // FirstSeat returns the Seat of a JobMaster without a predecessor.
 func FirstSeat(origin Origin) Seat {
-	return Seat{Arrival: Arrival{Origin: origin, RanBefore: origin == TakenOver}}
+	return Seat{Origin: origin, RanBefore: origin == TakenOver}
 }
 
 // Successor returns the Seat of the next JobMaster. latest is the checkpoint that the job would restore.
 func (s *Seat) Successor(trial bool, latest Checkpoint) Seat {
-	next := Seat{Arrival: Arrival{
+	next := Seat{
 		Origin: HandedOver, Tried: trial, AsPlanned: trial || s.next.Recovers, RanBefore: s.ran || s.RanBefore,
-	}}
+	}
 	if trial {
 		next.phase = Trying
 	}

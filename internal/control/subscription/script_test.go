@@ -158,10 +158,10 @@ func (s *script) connect(a arguments) {
 			Shares:      []topicwire.Share{{To: 4, Generation: generation, Number: uint64(at)}},
 		}
 	}
-	c := &Conn{Welcome: topicwire.Welcome{
+	c := &Conn{
 		Generation: generation, Parallelism: int(max(a.number("of"), 1)), Groups: 4, Table: a.has("table"),
 		Streams: []topicwire.StreamWelcome{served(a.stream("stream"), a.number("at"))},
-	}}
+	}
 	c.Streams[0].Idle = a.has("idle")
 	if a.has("watermark") {
 		c.Streams[0].Watermark = new(a.number("watermark"))

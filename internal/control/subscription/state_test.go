@@ -23,8 +23,8 @@ func TestStoredPositionInATableIsRead(t *testing.T) {
 	want := state{
 		Format: 1, Groups: 128,
 		Streams: []stream{
-			{ID: first, Shares: at(30), Mark: 1000, snapshotState: snapshotState{Began: true, Complete: true}},
-			{ID: second, Shares: at(12), Mark: 900, Unread: true, snapshotState: snapshotState{Began: true, Open: true}},
+			{ID: first, Shares: at(30), Mark: 1000, Began: true, Complete: true},
+			{ID: second, Shares: at(12), Mark: 900, Unread: true, Began: true, Open: true},
 		},
 		Taken:   []Checkpoint{{ID: 8, Streams: []topicwire.Shares{{ID: first, Shares: at(30)}, {ID: second, Shares: at(12)}}}},
 		Final:   &Checkpoint{ID: 7, Streams: []topicwire.Shares{{ID: first, Shares: at(20)}}},

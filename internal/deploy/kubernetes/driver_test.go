@@ -65,8 +65,10 @@ func (f *fakeAPI) serve(w http.ResponseWriter, r *http.Request) {
 	event := "ADDED"
 	switch r.Method {
 	case http.MethodGet:
-		list := corev1.PodList{Items: slices.Collect(maps.Values(f.pods))}
-		list.ResourceVersion = strconv.Itoa(len(f.events))
+		list := corev1.PodList{
+			Items:           slices.Collect(maps.Values(f.pods)),
+			ResourceVersion: strconv.Itoa(len(f.events)),
+		}
 		_ = json.NewEncoder(w).Encode(list)
 		return
 	case http.MethodPost:
@@ -125,9 +127,9 @@ func (f *fakeAPI) awaitPods(t *testing.T, want ...string) {
 
 func podOf(id string, owner types.UID, phase corev1.PodPhase) corev1.Pod {
 	return corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "c-" + id, OwnerReferences: []metav1.OwnerReference{{Name: "c", UID: owner}}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: mainContainer}}},
-		Status:     corev1.PodStatus{Phase: phase},
+		Name: "c-" + id, OwnerReferences: []metav1.OwnerReference{{Name: "c", UID: owner}},
+		Spec:   corev1.PodSpec{Containers: []corev1.Container{{Name: mainContainer}}},
+		Status: corev1.PodStatus{Phase: phase},
 	}
 }
 

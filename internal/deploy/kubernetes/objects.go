@@ -115,7 +115,7 @@ func newLaunch(c *conf.Config, spec deploy.Spec, namespace, image string) (*laun
 		pod.Spec.ServiceAccountName = l.id.name(account.suffix)
 	}
 	l.deployment = &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: string(l.id), Labels: l.id.labels("")},
+		Name: string(l.id), Labels: l.id.labels(""),
 		Spec: appsv1.DeploymentSpec{
 			Replicas: new(int32(0)), // until the objects that its pod needs exist
 			Selector: &metav1.LabelSelector{MatchLabels: l.id.labels(jobManager.name)},

@@ -279,7 +279,7 @@ func setResources(c *conf.Config, main *corev1.Container, r role, cpu float64, m
 
 func probe(path string, periodSeconds, failures int32) *corev1.Probe {
 	return &corev1.Probe{
-		ProbeHandler:  corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromInt32(probePort)}},
+		HTTPGet:       &corev1.HTTPGetAction{Path: path, Port: intstr.FromInt32(probePort)},
 		PeriodSeconds: periodSeconds, TimeoutSeconds: 5, FailureThreshold: failures,
 	}
 }
@@ -303,7 +303,7 @@ func secretVariables(c *conf.Config) ([]corev1.EnvVar, error) {
 }
 
 func fromSecret(variable, secret, key string) corev1.EnvVar {
-	ref := &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: secret}, Key: key}
+	ref := &corev1.SecretKeySelector{Name: secret, Key: key}
 	return corev1.EnvVar{Name: variable, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: ref}}
 }
 

@@ -54,7 +54,7 @@ func (s *site) location(text string) (u *url.URL, err error) {
 }
 
 func (s *site) staging(ctx context.Context, root *url.URL, id applicationID) (*staging, error) {
-	at := root.JoinPath(id.String())
+	at := root.JoinPath(id.String()) //nolint:gosec // An ID has only a prefix and numbers.
 	folder, err := s.storage.Open(ctx, at.String())
 	return &staging{folder, s, at}, err
 }
@@ -117,7 +117,7 @@ func (s *staging) localResources(ctx context.Context, c *conf.Config, r role) (l
 	if err != nil {
 		return nil, err
 	}
-	archive, err := s.site.localResource(ctx, s.at.JoinPath(r.archiveName()))
+	archive, err := s.site.localResource(ctx, s.at.JoinPath(r.archiveName())) //nolint:gosec // The name is ours.
 	if err != nil {
 		return nil, err
 	}

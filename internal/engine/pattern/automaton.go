@@ -63,7 +63,7 @@ type Automaton struct {
 // New returns the automaton of a pattern that keeps to the limits, and for which MatchesNothing is false.
 func New(steps []Step, rows Rows, options Options) *Automaton {
 	a := &Automaton{
-		walker: walker{program: compile(steps), flat: IsFlat(steps)}, Options: options, rows: rows,
+		program: compile(steps), flat: IsFlat(steps), Options: options, rows: rows,
 		seed: maphash.MakeSeed(),
 	}
 	a.take = a.takeRow

@@ -51,7 +51,7 @@ func TestRecordsOfATypeBuiltAtRunTime(t *testing.T) {
 		env.Parallelism(3)
 		open := func(*function.RuntimeContext) (sources.Reader, error) { return new(counting), nil }
 		in := (*plan.Plan)(env).From(&plan.Source{
-			Spec: sources.Spec{Bounded: true, Open: open}, Output: operators.TypeFor(row), New: sources.New[any],
+			Bounded: true, Open: open, Output: operators.TypeFor(row), New: sources.New[any],
 		})
 		key := &operators.Key{Type: reflect.TypeFor[int64](), Select: func(k, v any) {
 			*k.(*int64) = reflect.ValueOf(v).Elem().Field(0).Int()

@@ -27,7 +27,7 @@ func (f *flushing) ended() bool { return f.Reached || f.Refusal != "" }
 // flushEvent takes a message of the JobMaster. It answers a repetition again.
 func (n *Source) flushEvent(m flush.Message) {
 	if n.flush == nil || n.flush.ID != m.ID {
-		n.flush = &flushing{Message: flush.Message{ID: m.ID}}
+		n.flush = &flushing{ID: m.ID}
 	}
 	f := n.flush
 	switch {

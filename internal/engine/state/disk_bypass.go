@@ -37,5 +37,5 @@ func (d *diskList) bypasses() bool {
 // appendFirst is Append for a key that bypasses the cache.
 func (d *diskList) appendFirst(v rawmem.Pointer) {
 	d.first, d.absent = d.encode(d.first[:0], v), 0
-	d.write(&listCell{listHead: listHead{tail: chunk{1, d.first}}, dirty: true}, d.cache.currentKey())
+	d.write(&listCell{tail: chunk{1, d.first}, dirty: true}, d.cache.currentKey())
 }

@@ -23,10 +23,10 @@ func newDiskState(c *rowCache, name string, cell *rawmem.Layout) (diskState, err
 		return diskState{}, err
 	}
 	s := diskState{
-		column: column{scope: c.sc, name: name, bit: 1 << len(c.columns), elem: cell},
-		cache:  c,
-		head:   head,
-		empty:  true,
+		scope: c.sc, name: name, bit: 1 << len(c.columns), elem: cell,
+		cache: c,
+		head:  head,
+		empty: true,
 	}
 	// A scan would read a log from its start, however late the first entry comes.
 	for at, more := []byte(nil), true; more && err == nil; more = at != nil {

@@ -279,7 +279,7 @@ func (r *Rows) newPage() uint32 {
 func (r *Rows) freeGroup(g int) {
 	r.freePages = append(r.freePages, r.groups[g]...)
 	r.groups[g] = nil
-	r.table.groups[g] = group{arena: arena{elem: r.table.groups[g].elem}}
+	r.table.groups[g] = group{elem: r.table.groups[g].elem}
 }
 
 // entry returns the table entry of a row in use, which is also the address of its key.

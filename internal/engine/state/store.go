@@ -33,7 +33,7 @@ func NewStore(b *Backend, name string, keyType, valueType reflect.Type) (*Store,
 	if err != nil {
 		return nil, fmt.Errorf("state %q: value: %w", name, err)
 	}
-	s := &Store{table: table{key: key, owned: b.owned}, value: value, backend: b, name: name}
+	s := &Store{key: key, owned: b.owned, value: value, backend: b, name: name}
 	if err := b.register(s.state()); err != nil {
 		return nil, err
 	}

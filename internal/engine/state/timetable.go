@@ -13,7 +13,7 @@ type timeTable struct{ group }
 var timeLayout = rawmem.LayoutOf(reflect.TypeFor[int64]())
 
 func newTimeTable(entry *rawmem.Layout) *timeTable {
-	return &timeTable{group{arena: arena{elem: entry}}}
+	return &timeTable{group{elem: entry}}
 }
 
 func hashTime(at int64) uint32 { return uint32(codec.Uint64(uint64(at))) }

@@ -31,7 +31,7 @@ type File struct {
 
 // Open reads the footer.
 func Open(f io.ReaderAt, size int64) (_ *File, err error) {
-	file := &File{input: input{file: f, size: size}}
+	file := &File{file: f, size: size}
 	if counted, ok := f.(Counted); ok {
 		file.memory = counted.Memory()
 	}

@@ -52,7 +52,7 @@ func (m *Monitor) PublishedIf(ctx context.Context, wanted func(name string) bool
 			r := struct {
 				rest.TopicSubtask
 				End json.RawMessage `json:"end"` // a mark of one that has ended
-			}{TopicSubtask: rest.TopicSubtask{Generation: e.GetRevision()}}
+			}{Generation: e.GetRevision()}
 			if json.Unmarshal(e.GetValue(), &r) == nil && r.End == nil {
 				r.Attempt &= 0xffff // the registry has core.ExecutionAttemptID.Order
 				topics[i].Registered++

@@ -43,7 +43,7 @@ func (m *Monitor) Watermarks(ctx context.Context, j *scheduler.ArchivedJob) []Ve
 	senders := map[core.VertexID][]sender{} // a vertex comes after those that it reads
 	for i := range j.Graph.Vertices {
 		g, least, at := &j.Graph.Vertices[i], int64(math.MaxInt64), -1
-		v := Vertex{VertexWatermark: rest.VertexWatermark{ID: g.ID}, name: g.Name}
+		v := Vertex{ID: g.ID, name: g.Name}
 		for k, a := range CurrentAttempts(&j.Vertices[i]) {
 			if a.State != core.ExecutionRunning {
 				continue

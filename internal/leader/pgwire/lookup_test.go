@@ -38,7 +38,7 @@ func planLookup(a *sqljob.Answer) {
 }
 
 func withTotals() *catalog.Catalog {
-	return &catalog.Catalog{Tables: []catalog.Table{{Definition: catalog.Definition{Name: "totals", Topic: "totals"}}}}
+	return &catalog.Catalog{Tables: []catalog.Table{{Name: "totals", Topic: "totals"}}}
 }
 
 var totalsJob = core.NewJobID()

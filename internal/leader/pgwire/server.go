@@ -64,7 +64,7 @@ func Serve(ctx context.Context, l net.Listener, h sqlgateway.Host) {
 }
 
 func (s *server) serve(ctx context.Context, socket net.Conn) {
-	c := &conn{server: s, values: values{types: pgtype.NewMap()}, from: socket.RemoteAddr().String()}
+	c := &conn{server: s, types: pgtype.NewMap(), from: socket.RemoteAddr().String()}
 	defer c.watching.Wait()
 	ctx, end := context.WithCancel(ctx)
 	defer end()

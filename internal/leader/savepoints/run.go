@@ -102,7 +102,7 @@ func (r *runner) list(ctx context.Context) error {
 		name := e.GetKey().GetName()
 		j := r.jobs[name]
 		if j == nil {
-			j = &job{schedule: schedule{kept: map[string]time.Time{}}}
+			j = &job{kept: map[string]time.Time{}}
 		}
 		running[name] = j
 		if j.revision != e.GetRevision() {

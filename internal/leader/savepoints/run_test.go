@@ -159,7 +159,7 @@ func TestSchedule(t *testing.T) {
 }
 
 func TestStoredHistoryOpens(t *testing.T) {
-	r := &runner{Config: Config{Registry: registry.NewMemory()}}
+	r := &runner{Registry: registry.NewMemory()}
 	err := entry.Put(t.Context(), r.Registry, 0, map[string][]byte{
 		"savepoints/a": []byte(`{"version":1,"last":9,"pending":"t","taken":[{"path":"s3://b/s","at":5}]}`),
 		"savepoints/b": []byte(`{"version":2}`),

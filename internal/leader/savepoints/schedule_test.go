@@ -23,7 +23,7 @@ func configured(t *testing.T, submitted time.Time, settings map[string]string) *
 	}
 	c.commit(registry.Put(registry.JobKey(g.ID),
 		&pb.RegisteredJob{JobGraph: text, SubmittedMillis: submitted.UnixMilli()}))
-	r := &runner{Config: Config{Conf: conf.Default(), Registry: c.registry, Log: slog.New(slog.DiscardHandler)}}
+	r := &runner{Conf: conf.Default(), Registry: c.registry, Log: slog.New(slog.DiscardHandler)}
 	if err := r.list(t.Context()); err != nil || len(r.jobs) != 1 {
 		t.Fatal(r.jobs, err)
 	}
@@ -62,7 +62,7 @@ func TestFilesAreDeletedOnlyOnRequest(t *testing.T) {
 }
 
 func TestAMissingSavepointIsForgottenOnceItsStorageHasAnswered(t *testing.T) {
-	s := schedule{settings: settings{interval: time.Hour, cleanup: true, count: 1}, kept: map[string]time.Time{}}
+	s := schedule{interval: time.Hour, cleanup: true, count: 1, kept: map[string]time.Time{}}
 	s.history.Taken = []savepoint{{Path: "missing"}, {Path: "old"}, {Path: "new"}}
 	now, tries := time.Now(), 0
 	for path := s.expired(now); path != ""; path = s.expired(now) {

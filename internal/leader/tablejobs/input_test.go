@@ -13,7 +13,7 @@ func TestATableThatIsCutOffIsStale(t *testing.T) {
 	const stale = "stale since 1970-01-01T00:00:05Z, because t " + cause
 	lost := monitor.Input{Known: true, Lost: cause, Since: 5000}
 	table := &catalog.Table{
-		Definition: catalog.Definition{Name: "t"}, Run: catalog.Run{Job: core.JobID{1}, Directory: "d"},
+		Name: "t", Run: catalog.Run{Job: core.JobID{1}, Directory: "d"},
 	}
 	for _, look := range []struct {
 		name       string
@@ -28,8 +28,10 @@ func TestATableThatIsCutOffIsStale(t *testing.T) {
 		{"it has seen the loss too", monitor.Input{Known: true, Lost: cause, Since: 90000}, false, stale},
 		{"the input is back", monitor.Input{Known: true}, false, ""},
 	} {
-		j := job{exists: true, status: core.JobRunning, runs: true, input: look.input}
-		j.staleInput = look.staleInput
+		j := job{
+			exists: true, status: core.JobRunning, runs: true, input: look.input,
+			staleInput: look.staleInput,
+		}
 		table, _ = decide(*table, j, outcome{}, core.JobID{2})
 		c := catalog.Catalog{Tables: []catalog.Table{*table}}
 		got := c.Staleness("t").String()

@@ -165,7 +165,7 @@ func TestDecisions(t *testing.T) {
 			{last: outcome{step: cleanUp}, want: "gone"},
 		},
 	} {
-		table := &catalog.Table{Definition: catalog.Definition{DDL: "old"}, Run: catalog.Run{Job: core.JobID{1}, Version: 1}}
+		table := &catalog.Table{DDL: "old", Run: catalog.Run{Job: core.JobID{1}, Version: 1}}
 		jobs := byte(1)
 		for i, e := range script {
 			if e.request != nil {

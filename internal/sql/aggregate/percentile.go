@@ -10,7 +10,7 @@ import (
 )
 
 var percentileSignature = signature{
-	Syntax: Syntax{Constant: Fractions}, maxArgs: 2,
+	Constant: Fractions, maxArgs: 2,
 	typeOf: func(name string, args []types.Type) (types.Type, error) {
 		if len(args) > 1 && !args[1].IsInteger() {
 			return types.Type{}, fmt.Errorf("the frequency of %s must be an integer, not %s", name, args[1].WithNotNull(false))

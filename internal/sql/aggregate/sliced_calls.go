@@ -29,10 +29,10 @@ type slicedCalls struct {
 }
 
 // listing only keeps the values of a call.
-var listing = &function{accumulation: accumulation{add: func(_ *Call, a *Accumulator, packed string, _ int64) {
+var listing = &function{add: func(_ *Call, a *Accumulator, packed string, _ int64) {
 	a.S = strings.Clone(packed) // so that FIRST_VALUE has something to show in a view of the state
 	a.more().List = append(a.more().List, a.S)
-}}}
+}}
 
 func newSlicedCalls(calls []Call) slicedCalls {
 	s := slicedCalls{calls: calls, adding: slices.Clone(calls), results: slices.Clone(calls)}

@@ -88,7 +88,7 @@ type groups struct {
 
 // newGroups returns the groups of rows that have some types.
 func newGroups(task *Task, of []types.Type, keys []int, calls []aggregate.Call) *groups {
-	g := &groups{hasher: hasher{columns: keys}, keys: newTable(typesAt(of, keys))}
+	g := &groups{columns: keys, keys: newTable(typesAt(of, keys))}
 	g.index, g.memory.account = newIndex(g.keys, logical.Range(0, len(keys))), task.Memory
 	for i := range calls {
 		g.accumulators = append(g.accumulators, newAccumulators(&calls[i]))

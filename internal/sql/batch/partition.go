@@ -52,7 +52,7 @@ func newPartitioner(
 	of []types.Type, keys []int, buckets int, seed uint64, send func(int, []byte, *table),
 ) *Partitioner {
 	return &Partitioner{
-		hasher: hasher{columns: keys}, types: of, seed: seed, send: send,
+		columns: keys, types: of, seed: seed, send: send,
 		buffers: make([]*table, buckets), rows: make([][]int32, buckets),
 		limit: int64(min(max(bufferBytes/buckets, minChunkBytes), maxChunkBytes)),
 	}

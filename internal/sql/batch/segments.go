@@ -77,7 +77,7 @@ func (s *segments) add(b *vector.Batch, rows []int32) {
 
 // beginPart appends a part with room for as much as the one before it has.
 func (c *segmentedColumn) beginPart() {
-	part := column{Vector: vector.Vector{Class: c.class}}
+	part := column{Class: c.class}
 	if len(c.parts) > 0 {
 		before := &c.parts[len(c.parts)-1]
 		part.Ints, part.High = make([]int64, 0, len(before.Ints)), make([]int64, 0, len(before.High))
@@ -96,7 +96,7 @@ func (s *segments) replace(segment int, b *vector.Batch) {
 	for i := range s.columns {
 		c := &s.columns[i]
 		for len(c.parts) <= segment {
-			c.parts = append(c.parts, column{Vector: vector.Vector{Class: c.class}})
+			c.parts = append(c.parts, column{Class: c.class})
 		}
 		c.parts[segment].Reset()
 		c.parts[segment].text = nil

@@ -157,7 +157,7 @@ func (r *trial) over() logical.Over {
 	}
 	for range r.IntN(3) {
 		name := []string{"ROW_NUMBER", "RANK", "DENSE_RANK", "PERCENT_RANK", "CUME_DIST", "NTILE", "LAG"}[r.IntN(7)]
-		c := logical.OverCall{Call: aggregate.Call{Name: name, Type: types.Of(types.BigInt)}, N: 1 + r.Int64N(20)}
+		c := logical.OverCall{Name: name, Type: types.Of(types.BigInt), N: 1 + r.Int64N(20)}
 		switch column := r.IntN(len(columnTypes)); name {
 		case "LAG":
 			c.Args, c.Type, c.N = []int{column, column}, columnTypes[column], c.N-10

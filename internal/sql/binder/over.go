@@ -169,8 +169,10 @@ func (s *scope) overCall(e *syntax.Expr, w logical.Over) logical.OverCall {
 	s.clause = "the argument of " + e.Text
 	s.refuseMissingFunction(e)
 	refuseNamedArguments(e, e.Text)
-	c := logical.OverCall{Call: aggregate.Call{Name: e.Text, Filter: -1,
-		Type: types.Of(rankingTypes[e.Text]).WithNotNull(true)}}
+	c := logical.OverCall{
+		Name: e.Text, Filter: -1,
+		Type: types.Of(rankingTypes[e.Text]).WithNotNull(true),
+	}
 	args, treatment := withoutNullTreatment(e.Args)
 	switch {
 	case e.Distinct || e.Filter != nil || treatment == "IGNORE NULLS":

@@ -424,5 +424,5 @@ func (b *Binder) Describe(at syntax.Pos, path []string) (rows []Description, err
 }
 
 func describeColumn(c logical.Column) Description {
-	return Description{Field: types.Field{Name: c.Name, Type: c.Type}}
+	return Description{Name: c.Name, Type: c.Type}
 }

@@ -51,7 +51,7 @@ type OpenedModel struct {
 
 // OpenModel checks the options and columns of a model. It touches no data.
 func OpenModel(m *Model) (*OpenedModel, error) {
-	opened := &OpenedModel{Model: model.Model{Inputs: m.Inputs, Outputs: m.Outputs}, Definition: m, VersionColumn: -1}
+	opened := &OpenedModel{Inputs: m.Inputs, Outputs: m.Outputs, Definition: m, VersionColumn: -1}
 	if m.Function != nil {
 		return opened, m.Function.Provide(&opened.Model)
 	}

@@ -92,7 +92,7 @@ func Decide(e Edit, known map[Key]Answer) (Verdict, []Question) {
 		}
 		return a
 	}
-	meta := ask(Question{Key: Key{Kind: Checkpoint}}).Checkpoint // A History that needs it reports a failure.
+	meta := ask(Question{Kind: Checkpoint}).Checkpoint // A History that needs it reports a failure.
 	if open != nil {
 		return Verdict{}, open
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/logical"
 	"github.com/flink-go/flink-go/internal/sql/physical"
-	"github.com/flink-go/flink-go/internal/sql/streaming"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 )
@@ -31,7 +30,7 @@ func TestDeclaringStatesLeavesTheReadsOfASinkAlone(t *testing.T) {
 		sink := &connect.Sink{Changes: connect.Upsert, Snapshots: connect.NewSnapshots(),
 			Open: func(*stream.RuntimeContext) (stream.Writer[vector.Batch], error) { panic("nothing runs") }}
 		env := stream.NewEnv("declared", nil)
-		Build(env, Settings{Config: streaming.Config{BatchRows: 1}}, []physical.Output{{Plan: rows, Table: table, Sink: sink}})
+		Build(env, Settings{BatchRows: 1}, []physical.Output{{Plan: rows, Table: table, Sink: sink}})
 		g, err := env.StreamGraph()
 		if err != nil {
 			t.Fatal(err)

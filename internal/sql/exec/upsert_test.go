@@ -12,7 +12,6 @@ import (
 	"github.com/flink-go/flink-go/internal/sql/connect"
 	"github.com/flink-go/flink-go/internal/sql/logical"
 	"github.com/flink-go/flink-go/internal/sql/physical"
-	"github.com/flink-go/flink-go/internal/sql/streaming"
 	"github.com/flink-go/flink-go/internal/sql/types"
 	"github.com/flink-go/flink-go/internal/sql/vector"
 	_ "github.com/flink-go/flink-go/internal/testkit/property"
@@ -33,7 +32,7 @@ func TestUpsertSinkEndsWithTheRowThatRemains(t *testing.T) {
 			panic("the harness replaces the sink")
 		}}
 	rapid.Check(t, func(rt *rapid.T) {
-		settings := Settings{Config: streaming.Config{BatchRows: rapid.IntRange(1, 4).Draw(rt, "batch")}}
+		settings := Settings{BatchRows: rapid.IntRange(1, 4).Draw(rt, "batch")}
 		h := streamtest.New(t, func(env *stream.Env) {
 			Build(env, settings, []physical.Output{{Plan: changes, Table: table, Sink: sink}})
 		})

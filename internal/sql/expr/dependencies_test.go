@@ -34,7 +34,7 @@ func observe(e *Expr, b *vector.Batch) (seen Dependencies) {
 	var row vector.Batch
 	for _, environment := range environments {
 		rt := &Runtime{
-			Settings: Settings{Zone: time.UTC}, Watermark: func() int64 { return 1 },
+			Zone: time.UTC, Watermark: func() int64 { return 1 },
 			Now: func() time.Time { return time.Unix(17e8+14000, 0) },
 		}
 		environment.change(rt)

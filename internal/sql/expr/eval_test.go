@@ -83,7 +83,7 @@ func TestQuirks(t *testing.T) {
 		"REPEAT('ab', 2000000000)":                                      vector.TooLarge("REPEAT").Error(),
 		"CAST('a' AS CHAR(2000000000))":                                 "a cast pads values to at most the length 1048576; use STRING or BYTES",
 	} {
-		if _, got := evaluate(&table{Settings: Settings{Zone: zone}, batch: vector.Batch{Len: 3}}, sql); got != want {
+		if _, got := evaluate(&table{Zone: zone, batch: vector.Batch{Len: 3}}, sql); got != want {
 			t.Errorf("%s: got %s, want %s", sql, got, want)
 		}
 	}
@@ -152,7 +152,7 @@ func TestClocks(t *testing.T) {
 	zone, _ := calendar.Zone("Asia/Tokyo")
 	watermark := int64(math.MinInt64)
 	rt := &Runtime{
-		Settings: Settings{Zone: zone}, Watermark: func() int64 { return watermark },
+		Zone: zone, Watermark: func() int64 { return watermark },
 		Now: func() time.Time { return time.Date(2024, 5, 6, 20, 8, 9, 123456789, time.UTC) },
 	}
 	check := func(sql, want string) {

@@ -27,7 +27,7 @@ func TestJavaPatterns(t *testing.T) {
 			t.Fatal(err)
 		}
 		sql, want := pair[0], pair[1]
-		typ, got := evaluate(&table{Settings: Settings{Zone: zone}, batch: vector.Batch{Len: 3}}, sql)
+		typ, got := evaluate(&table{Zone: zone, batch: vector.Batch{Len: 3}}, sql)
 		refused := typ == "ERROR" && strings.Contains(got, "cannot be used to read a time")
 		if got != want && !refused {
 			t.Errorf("%q: got %q, want %q", sql, got, want)

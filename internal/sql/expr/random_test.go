@@ -21,7 +21,7 @@ const randomRows = 6
 // edgeCases has a column of each type, with values at its limits.
 func edgeCases(t *testing.T) (*table, []*Expr) {
 	zone, _ := calendar.Zone("Europe/Berlin")
-	tb := &table{Settings: Settings{Zone: zone}}
+	tb := &table{Zone: zone}
 	nines := strings.Repeat("9", 38)
 	tb.add(t, integer, "0", "2", "-1", "NULL", "3", "-2147483648").
 		add(t, bigint, "9223372036854775807", "-9223372036854775808", "1", "0", "NULL", "-1").

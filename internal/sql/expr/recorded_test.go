@@ -29,12 +29,12 @@ func TestRecorded(t *testing.T) {
 			fields := strings.Split(line, "\t")
 			sql, wantType, want := fields[0], fields[1], fields[2]
 			_ = json.Unmarshal([]byte(want), &want) // NULL and parts of errors are not in quotes
-			gotType, got := evaluate(&table{Settings: Settings{Zone: zone}, batch: vector.Batch{Len: 3}}, sql)
+			gotType, got := evaluate(&table{Zone: zone, batch: vector.Batch{Len: 3}}, sql)
 			if gotType != wantType || got != want && (wantType != "ERROR" || !strings.Contains(got, want)) {
 				t.Errorf("%s\n\tgot  %s %q\n\twant %s %q", sql, gotType, got, wantType, want)
 			}
 			// A literal can decide how many digits a result has, and allows errors before the first row.
-			hiddenType, hidden := evaluate(&table{Settings: Settings{Zone: zone}, batch: vector.Batch{Len: 3},
+			hiddenType, hidden := evaluate(&table{Zone: zone, batch: vector.Batch{Len: 3},
 				hide: true}, sql)
 			if hidden != got && gotType != "ERROR" && digits.FindString(hiddenType) == digits.FindString(gotType) {
 				t.Errorf("%s with columns: got %q, with literals %q", sql, hidden, got)

@@ -196,9 +196,10 @@ func (d distributor) placeJoinFilters(n *Node, j Join, filters []pendingFilter) 
 			below[i].narrows = append(slices.Clip(below[i].narrows), &buildShare)
 		}
 		if d.RuntimeFilters && j.Closing.AtEnd && input != build && !j.Kind.Pads(input) && len(j.NullSafe) > 0 {
-			below = append(below, pendingFilter{buildShare: buildShare, RuntimeFilter: RuntimeFilter{
-				Keys: j.Keys[input], Build: n.Inputs[build], BuildKeys: j.Keys[build],
-			}})
+			below = append(below, pendingFilter{
+				buildShare: buildShare,
+				Keys:       j.Keys[input], Build: n.Inputs[build], BuildKeys: j.Keys[build],
+			})
 		}
 		if input == build || !j.Broadcast {
 			below = beforeExchange(below)

@@ -57,7 +57,7 @@ func TestWarningsAboutTables(t *testing.T) {
 		table.addColumn(p.settings, "id BIGINT", nil)
 		table.addColumn(p.settings, "due TIMESTAMP_LTZ(6)", nil)
 		p.source = table
-		tables := []*dblog.Definition{{Name: dblog.Name{Schema: "public", Table: "t"}, WholeRows: true}}
+		tables := []*dblog.Definition{{Schema: "public", Table: "t", WholeRows: true}}
 		got := append(p.Warnings, p.tableWarnings(tables)...)
 		if len(got) != min(len(want), 1) || !strings.Contains(strings.Join(got, ""), want) {
 			t.Errorf("%s: got %q, want %q", text, got, want)

@@ -145,7 +145,7 @@ func (r *recordedTable) compare(t *testing.T, p *Pipeline, key, text string, wan
 		rule.options[key] += " AS x"
 	}
 	p.transforms = []*transform{readTransform(rule)}
-	in, err := p.bind(&dblog.Definition{Name: dblog.Name{Schema: "app", Table: "t"}, WholeRows: true})
+	in, err := p.bind(&dblog.Definition{Schema: "app", Table: "t", WholeRows: true})
 	if err != nil || *rule.errs != nil {
 		return "refused", nil
 	}

@@ -35,7 +35,7 @@ type declaration struct {
 var tables = sync.OnceValue(func() map[string]*Table {
 	all := map[string]*Table{}
 	for i, d := range slices.Concat(systemTables, informationTables) {
-		t := &Table{Relation: Relation{Name: d.name, Schema: System, OID: int64(firstSystemTable + i)}, rows: d.rows}
+		t := &Table{Name: d.name, Schema: System, OID: int64(firstSystemTable + i), rows: d.rows}
 		if i >= len(systemTables) {
 			t.Schema = Information
 		}
@@ -59,7 +59,7 @@ func (t *Table) declare(columns string) {
 		if hasDefault {
 			v, _ = pgtext.Input(of, text, nil) // The declarations are constant.
 		}
-		t.Columns, t.defaults = append(t.Columns, Column{Field: types.Field{Name: name, Type: of}}), append(t.defaults, v)
+		t.Columns, t.defaults = append(t.Columns, Column{Name: name, Type: of}), append(t.defaults, v)
 	}
 }
 

@@ -73,10 +73,10 @@ func (o *orders) rewrite() {
 	o.table.Final(o.version)
 }
 
-var stored = &catalog.Catalog{Tables: []catalog.Table{{Definition: catalog.Definition{
+var stored = &catalog.Catalog{Tables: []catalog.Table{{
 	Name: "orders", Kind: catalog.Materialized, Topic: "orders", ReadAs: "CREATE TABLE orders (id BIGINT NOT NULL, " +
 		"k BIGINT, v STRING, PRIMARY KEY (id) NOT ENFORCED) WITH ('connector' = 'netty', 'topic' = 'orders')",
-}}}}
+}}}
 
 // leader is a real pool and table, with goroutines for processes.
 type leader struct {
@@ -96,7 +96,7 @@ var inColumns = []uint8{uint8(vector.Ints), uint8(vector.Ints), uint8(vector.Str
 
 // newLeader takes nil for a publisher of a release that sends only whole rows.
 func newLeader(t testing.TB, classes []uint8) *leader {
-	l := &leader{TB: t, catalog: stored, orders: orders{rows: map[string]string{}}}
+	l := &leader{TB: t, catalog: stored, rows: map[string]string{}}
 	l.table = serving.NewTable(&l.orders, &l.orders)
 	l.rewrite()
 	port, welcome := must(net.Listen("tcp", "127.0.0.1:0")), tablewire.Welcome{

@@ -66,7 +66,7 @@ func (p *Plan) inDialect(script Script, postgres bool, suits func() bool) (err e
 	p.warnAt = func(at syntax.Pos, text string) { warnings = append(warnings, func() { p.warn(at, text) }) }
 	defer func() { p.settings, p.warnAt = settings, p.warn }()
 	p.client = &pgdialect.Env{
-		Session:   pgcatalog.Session{Client: script.Client, Schema: p.catalog.CurrentDatabase()},
+		Client: script.Client, Schema: p.catalog.CurrentDatabase(),
 		Outcome:   sqljob.ClientAnswer{Postgres: postgres, Parameters: make([]uint32, len(script.Parameters))},
 		Relations: p.relations,
 	}

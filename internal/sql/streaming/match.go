@@ -55,7 +55,7 @@ func Match(n *logical.Node, op logical.Match) Keyed {
 func newMatcher(k *keyed) *matcher {
 	op := k.node.Op.(logical.Match)
 	m := &matcher{
-		keyed: k, sorter: sorter{order: op.Order}, op: op,
+		keyed: k, order: op.Order, op: op,
 		state: newValue[matching](k, "partial matches"), store: newEntryStore(k, 0),
 	}
 	if op.AtEnd {

@@ -67,7 +67,7 @@ func RankState(n *logical.Node, op logical.Rank) State {
 func statelessRank(k *keyed) *rank {
 	op := k.node.Op.(logical.Rank)
 	return &rank{
-		keyed: k, sorter: sorter{order: op.Order}, op: op,
+		keyed: k, order: op.Order, op: op,
 		retracted: k.node.Inputs[0].Updating, latestWins: op.PrefersLatest(k.node.Inputs[0]),
 	}
 }

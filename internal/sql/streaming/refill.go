@@ -167,7 +167,7 @@ type Differences struct {
 
 // New returns the operator of one subtask.
 func (d Differences) New(u *Unit) operators.Operator {
-	o := &differences{gate: gate{Unit: u}, Differences: d}
+	o := &differences{Unit: u, Differences: d}
 	o.advance = o.next
 	return o
 }

@@ -22,7 +22,7 @@ const (
 // HeldRows returns the gate of an append-only sink. It keeps the rows of the history for the sink, or drops them.
 func HeldRows(rows *logical.Node, keepsHistory bool) Chained {
 	return Chained{Name: "Refill", Output: BatchType, New: func(u *Unit) operators.Operator {
-		h := &heldRows{gate: gate{Unit: u}, keepsHistory: keepsHistory, out: vector.NewBatch(rows.Types())}
+		h := &heldRows{Unit: u, keepsHistory: keepsHistory, out: vector.NewBatch(rows.Types())}
 		h.held = u.newTracker("the rows that wait for the switch of a refill", "start the query as a new job")
 		h.advance = h.begin
 		return h

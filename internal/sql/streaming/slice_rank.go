@@ -47,7 +47,7 @@ func RankSlices(n *logical.Node, op logical.Rank, w Windows) Keyed {
 func ForSlices(uid string, sliced, perWindow Chained) Chained {
 	c := sliced
 	c.Step, c.New = nil, func(u *Unit) operators.Operator {
-		return &sliceSwitch{stateless: stateless{Unit: u}, uid: uid, sliced: sliced, perWindow: perWindow}
+		return &sliceSwitch{Unit: u, uid: uid, sliced: sliced, perWindow: perWindow}
 	}
 	return c
 }

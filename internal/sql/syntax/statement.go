@@ -161,7 +161,7 @@ func (p *parser) insert() *Insert {
 }
 
 func (p *parser) set(reset bool) *Set {
-	s := &Set{Reset: reset, Option: Option{Pos: p.pos()}}
+	s := &Set{Reset: reset, Pos: p.pos()}
 	switch {
 	case p.peek().kind == tokenEnd || p.at(";"):
 	case reset:

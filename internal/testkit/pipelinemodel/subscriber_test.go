@@ -134,9 +134,9 @@ func (s *subscriber) start(cfg subscription.Config, from subscription.Restored) 
 func (s *subscriber) connect(generation int, all []topicwire.Generation, final int) *subscription.Conn {
 	from := topicwire.Share{To: 1, Generation: int64(s.at.Gen), Number: uint64(s.at.N)}
 	served := topicwire.StreamWelcome{Generations: all, Final: uint64(final), Shares: []topicwire.Share{from}}
-	c := &subscription.Conn{Welcome: topicwire.Welcome{
+	c := &subscription.Conn{
 		Generation: int64(generation), Parallelism: 1, Groups: 1, Streams: []topicwire.StreamWelcome{served},
-	}}
+	}
 	s.receiver.Connected(c)
 	return c
 }

@@ -63,7 +63,10 @@ type wire struct {
 func (w *wires) listen(name string) net.Listener {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	l := &wireListener{listener: listener{addr: dataAddr(fmt.Sprintf("%s:%d", name, len(w.listeners))), gone: make(chan struct{})}, accept: make(chan net.Conn)}
+	l := &wireListener{
+		addr: dataAddr(fmt.Sprintf("%s:%d", name, len(w.listeners))),
+		gone: make(chan struct{}), accept: make(chan net.Conn),
+	}
 	w.listeners[l.addr.String()] = l
 	return l
 }

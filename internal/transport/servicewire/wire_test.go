@@ -44,7 +44,7 @@ func TestStoredFormatsOfVersion1(t *testing.T) {
 
 func TestLocationWaitsForAllSubtasksOfOneVersion(t *testing.T) {
 	of := func(parallelism int) *Registration {
-		return &Registration{Description: Description{Parallelism: parallelism}}
+		return &Registration{Parallelism: parallelism}
 	}
 	for _, subtasks := range []map[int]*Registration{{1: of(2)}, {0: of(2)}, {0: of(2), 1: of(3)}} {
 		if _, err := Locate(subtasks, time.Now()); !errors.Is(err, Unavailable) {

@@ -40,8 +40,8 @@ func (n *Node) onHeartbeat(inbox chan<- raft.RPC, heartbeat raft.RPC) {
 		return
 	}
 	heartbeat.Respond(&raft.AppendEntriesResponse{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.server)},
-		Term:      term, LastLog: r.LastIndex(), Success: true,
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.server),
+		Term: term, LastLog: r.LastIndex(), Success: true,
 	}, nil)
 	heartbeat.RespChan = make(chan raft.RPCResponse, 1) // Raft only has to restart its election timer.
 	select {

@@ -364,7 +364,7 @@ func (n *Node) electIfOnlyVoter() {
 
 // startElection starts an election now, by sending this member the TimeoutNow request of a leadership transfer.
 func (n *Node) startElection() {
-	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	request := &raft.TimeoutNowRequest{ProtocolVersion: raft.ProtocolVersionMax}
 	if err := n.transport.TimeoutNow(n.server, n.transport.LocalAddr(), request, &raft.TimeoutNowResponse{}); err != nil {
 		n.cfg.Log.Debug("the election waits for its timeout", "err", err)
 	}

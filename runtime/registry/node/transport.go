@@ -227,7 +227,7 @@ func (s *commitNotifier) once(id raft.ServerID, index, term uint64, address raft
 	n := s.node
 	me := n.transport.EncodePeer(n.server, n.transport.LocalAddr())
 	request := &raft.AppendEntriesRequest{
-		RPCHeader:    raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.server), Addr: me},
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.server), Addr: me,
 		Term:         term,
 		Leader:       me, //nolint:staticcheck // members of earlier protocol versions read it
 		PrevLogEntry: index, PrevLogTerm: term, LeaderCommitIndex: index,

@@ -298,7 +298,7 @@ func TestStateStaysWithinItsBudget(t *testing.T) {
 			heap := &heapWatch{t: t, base: liveHeap(), limit: heapLimit(w.largest)}
 			file := ok(os.Create(filepath.Join(t.TempDir(), "savepoint")))
 			defer file.Close()
-			saved := &spooled{Snapshot: keyedtest.Snapshot{Groups: groups}, heap: heap, file: file}
+			saved := &spooled{Groups: groups, heap: heap, file: file}
 			disk := openDisk(t, minMemory)
 			run := func(from *snapshot.Restored, do func(*Store, *subtask, func(int), func(int) bool)) {
 				store := ok(disk.Store("test"))

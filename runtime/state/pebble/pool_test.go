@@ -18,7 +18,7 @@ type cacheUser struct {
 }
 
 func newCacheUser(t *testing.T, store *Store) *cacheUser {
-	u := &cacheUser{store: store, subtask: subtask{t: t, hash: ok(codec.HashFor[int]())}}
+	u := &cacheUser{store: store, t: t, hash: ok(codec.HashFor[int]())}
 	u.backend = keyed.NewBackend(core.KeyGroupRange{To: 1}, 1, store, []byte{1})
 	u.rows = ok(keyed.NewRows[int](u.backend))
 	u.values = ok(keyed.NewValue[[1 << 10]byte](&u.rows.Scope, "v"))

@@ -175,7 +175,7 @@ func TestStoredRowsAreCommitted(t *testing.T) {
 	w.start(1)
 	stored := bytes.Replace(must(os.ReadFile("testdata/transaction-v2.json")),
 		[]byte("5f1c0c1e-8a53-4a0e-9d43-0c6f1b7e2a11"), []byte(w.table().UUID), 1)
-	check(w.offer(&checkpointed{Transaction: stream.Transaction{Checkpoint: 2, Data: stored}}, false))
+	check(w.offer(&checkpointed{Checkpoint: 2, Data: stored}, false))
 	icebergtest.Equal(t, "Java", w.Java(t, w.name), icebergtest.Rows(t, []any{7, "k", 1, nil}, []any{8, nil, 2, nil}))
 }
 

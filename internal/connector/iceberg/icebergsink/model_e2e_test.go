@@ -92,9 +92,7 @@ func newWorld(t *testing.T, key []string, partitions []string, properties ...str
 	w.config = &Config{
 		Catalog: iceberg.Config{Properties: map[string]string{"uri": proxy.URL}},
 		Table:   must(iceberg.ParseName(w.name)),
-		Definition: iceberg.Definition{
-			Schema: w.record.Schema, Spec: must(w.record.Spec(partitions)), Properties: map[string]string{},
-		},
+		Schema:  w.record.Schema, Spec: must(w.record.Spec(partitions)), Properties: map[string]string{},
 		BufferMemory: defaultBufferMemory, IndexMemory: defaultIndexMemory,
 	}
 	for pair := range slices.Chunk(properties, 2) {

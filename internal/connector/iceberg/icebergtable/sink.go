@@ -80,8 +80,8 @@ func (t *table) Sink(overwrite bool) (*connect.Sink, error) {
 	}
 	config := icebergsink.Config{
 		Catalog: t.server.config(), Table: t.qualified(), FromCatalog: t.mustExist, Overrides: t.sink.overrides,
-		Definition: iceberg.Definition{Schema: schema, Spec: partitioning, Properties: t.properties},
-		Overwrite:  overwrite, Omitted: t.Omitted, Static: map[string]ice.Literal{},
+		Schema: schema, Spec: partitioning, Properties: t.properties,
+		Overwrite: overwrite, Omitted: t.Omitted, Static: map[string]ice.Literal{},
 		BufferMemory: t.sink.bufferMemory, IndexMemory: t.sink.indexMemory, CommitInterval: t.sink.commitInterval,
 	}
 	for name, value := range t.StaticPartition {

@@ -250,9 +250,9 @@ func (c *capture) lookAhead(ctx context.Context, t *table) error {
 		return err
 	}
 	scout.at = position{place: c.at.place, Prepared: slices.Clone(c.at.Prepared)}
-	scout.setTables([]*table{{tableState: tableState{
+	scout.setTables([]*table{{
 		Database: t.Database, Name: t.Name, layout: t.layout, ReadAt: t.ReadAt,
-	}}})
+	}})
 	if err := scout.openLog(ctx); err != nil {
 		return err
 	}

@@ -140,9 +140,10 @@ func (c *capture) addTable(ctx context.Context, name tableName) error {
 		if !c.selects(reader, name) || slices.ContainsFunc(c.named(name.database, name.name), reads) {
 			continue
 		}
-		t := &table{reader: i, tableState: tableState{
+		t := &table{
+			reader: i,
 			Reader: reader.Reader, Database: name.database, Name: name.name, Pending: c.config.Start.takesSnapshot(),
-		}}
+		}
 		err := c.readLayout(ctx, t)
 		if err == nil {
 			err = c.adopt(t, t.Columns)

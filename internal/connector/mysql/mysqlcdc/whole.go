@@ -185,7 +185,7 @@ func (f *wholeFeed) Read(wait bool, each func(*dblog.Event)) (bool, error) {
 			f.at, f.event = r.at, dblog.Event{}
 		default:
 			f.event = dblog.Event{
-				Kind: dblog.Changed, Name: dblog.Name{Schema: r.shape.table.Database, Table: r.shape.table.Name},
+				Kind: dblog.Changed, Schema: r.shape.table.Database, Table: r.shape.table.Name,
 				Op: r.op, Values: r.values, Before: r.before, Committed: r.time,
 			}
 		}
@@ -264,7 +264,7 @@ func lookUp(
 // describeWhole gives the Problem unseen to a table that is gone, because that looks like one that is hidden.
 func (w *whole) describeWhole(ctx context.Context, name dblog.Name) (*dblog.Definition, error) {
 	t, detail := &dblog.Definition{Name: name, WholeRows: true}, wholeTable{}
-	probe := &table{tableState: tableState{Database: name.Schema, Name: name.Table}}
+	probe := &table{Database: name.Schema, Name: name.Table}
 	log := w.log
 	w.log = slog.New(slog.DiscardHandler) // Its warnings are about cascades, which are followed here.
 	described, err := w.describe(ctx, probe)

@@ -69,7 +69,7 @@ func (w *whole) emit(e *dblog.Event) {
 }
 
 func (w *whole) adopt(t *dblog.Definition) error {
-	f := &followed{log: &table{tableState: tableState{Database: t.Schema, Name: t.Table}}}
+	f := &followed{log: &table{Database: t.Schema, Name: t.Table}}
 	f.isUnseen, f.hiddenParents = t.Problem == unseen, t.HiddenParents
 	f.blindSince = w.read.Load()
 	before := w.tables[t.Name]

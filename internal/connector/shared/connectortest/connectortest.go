@@ -212,7 +212,7 @@ type readers[T any] struct {
 }
 
 func newReaders[T any](parallelism int) *readers[T] {
-	return &readers[T]{coordinator: coordinator{Assigner: splits.NewAssigner(parallelism)}, ended: make([]bool, parallelism)}
+	return &readers[T]{Assigner: splits.NewAssigner(parallelism), ended: make([]bool, parallelism)}
 }
 
 // read makes and opens the subtasks, calls run and closes them. place completes the context of a subtask.

@@ -19,7 +19,7 @@ var _ storage.DataStore = (*store)(nil)
 
 // Stat implements storage.DataStore. A folder exists if any key begins with its name and a slash.
 func (s *store) Stat(ctx context.Context, name string) (storage.FileInfo, error) {
-	info := storage.FileInfo{Entry: storage.Entry{Name: path.Base(name)}}
+	info := storage.FileInfo{Name: path.Base(name)}
 	var objectErr error
 	if name != "." {
 		objectErr = s.withRetries(ctx, func() error {

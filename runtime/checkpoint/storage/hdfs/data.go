@@ -18,7 +18,7 @@ const (
 var _ storage.DataStore = (*store)(nil)
 
 func infoOf(i fs.FileInfo) storage.FileInfo {
-	return storage.FileInfo{Entry: storage.Entry{Name: i.Name(), Dir: i.IsDir(), Size: i.Size()}, Modified: i.ModTime()}
+	return storage.FileInfo{Name: i.Name(), Dir: i.IsDir(), Size: i.Size(), Modified: i.ModTime()}
 }
 
 // Stat implements storage.DataStore.
