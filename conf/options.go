@@ -254,7 +254,7 @@ var (
 	NettyConnectorZookeeperQuorum    = Option[string]{Key: "nettyconnector.registerserver.zookeeper.quorum", Type: text(), Optional: true, Doc: "ZooKeeper servers: host:port,host:port[/chroot]", Else: []string{"high-availability.zookeeper.quorum"}}
 	NettyConnectorZookeeperTimeout   = Option[time.Duration]{Key: "nettyconnector.registerserver.zookeeper.session-timeout", Type: duration(time.Second), Default: time.Minute, Doc: "ZooKeeper session timeout"}
 	NettyConnectorZookeeperUser      = Option[string]{Key: "nettyconnector.registerserver.zookeeper.user", Type: text(), Optional: true, Doc: "ZooKeeper user. Unset: topics are open to all"}
-	NettyConnectorZookeeperAuth      = Option[string]{Key: "nettyconnector.registerserver.zookeeper.auth", Type: enum("digest", "sasl"), Optional: true, Doc: "sasl is DIGEST-MD5. Unset: digest"}
+	NettyConnectorZookeeperAuth      = Option[string]{Key: "nettyconnector.registerserver.zookeeper.auth", Type: enum("digest", "sasl"), Optional: true, Doc: "sasl is DIGEST-MD5, which a server in FIPS mode refuses. Unset: digest"}
 	NettyConnectorZookeeperPassword  = Option[string]{Key: "nettyconnector.registerserver.zookeeper.password", Type: text(), Optional: true, Doc: "Digest password"}
 	NettyConnectorPortRange          = Option[Ports]{Key: "nettyconnector.sinkserver.port.range", Type: ports(), Default: Ports{{28444, 28943}}, Doc: "Publisher ports, one per subtask"}
 	NettyConnectorSubnet             = Option[netip.Prefix]{Key: "nettyconnector.sinkserver.subnet", Type: subnet(), Optional: true, Doc: "Subnet that publishers listen in; 0.0.0.0/32: all. Unset: the advertised address"}

@@ -128,7 +128,8 @@ func (c *saslConn) exchange(token []byte, held *[]byte) ([]byte, error) {
 		}
 		switch code := int32(binary.BigEndian.Uint32(reply[16:])); {
 		case code == codeAuthFailed || code == codeSASLRequired:
-			return nil, fmt.Errorf("%w for user %q: check %s and %s", errRejected, c.dialer.user, keyUser, keyPassword)
+			return nil, fmt.Errorf("%w for user %q: check %s and %s, and that the server has zookeeper.fips-mode=false",
+				errRejected, c.dialer.user, keyUser, keyPassword)
 		case code != 0:
 			return nil, fmt.Errorf("SASL request: ZooKeeper error %d", code)
 		}

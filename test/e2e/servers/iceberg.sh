@@ -5,8 +5,8 @@
 #   python ARGS...   runs Python with PyIceberg, and DuckDB with its Iceberg extension
 #   flink            prints the jars with which Flink uses Iceberg, and fetches them first
 . "$(dirname "$0")/lib.sh"
-# An extension loads only into its own release of DuckDB, so that is the latest which has all three.
-VERSION=1.12.0 DUCKDB=2.0.0 PORT=${ICEBERG_PORT:-18181}
+# DuckDB 2.0.0 returns rows that Java finds deleted, as in a partition of NaN. Later releases lack these extensions.
+VERSION=1.12.0 DUCKDB=1.5.5 PORT=${ICEBERG_PORT:-18181}
 NAME=iceberg-$PORT TOP=$LIB/iceberg-$VERSION URL=http://127.0.0.1:$PORT
 packages=(pyiceberg==0.12.0 pytz "duckdb==$DUCKDB" duckdb-extension-{iceberg,avro,httpfs}"==$DUCKDB")
 artifacts=(org.apache.iceberg:iceberg-{core,data,parquet,aws,aws-bundle}":$VERSION" org.xerial:sqlite-jdbc:3.55.0.0

@@ -9,7 +9,9 @@ artifacts=(org.apache.zookeeper:zookeeper:$VERSION io.dropwizard.metrics:metrics
   org.xerial.snappy:snappy-java:1.1.10.13 org.slf4j:slf4j-{api,simple}:2.0.20)
 answers() { [ "$(exec 3<>"/dev/tcp/127.0.0.1/$PORT" && printf ruok >&3 && timeout 2 cat <&3)" = imok ]; }
 run() {
+  # ZooKeeper is in FIPS mode by default, and then refuses DIGEST-MD5.
   background zookeeper "$JAVA" -Xmx192m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp "$JARS/*" \
+    -Dzookeeper.fips-mode=false \
     "-Djava.security.auth.login.config=$TOP/jaas.conf" "-Dzookeeper.sessionRequireClientSASLAuth=${ZOOKEEPER_REQUIRE_SASL:-false}" \
     org.apache.zookeeper.server.quorum.QuorumPeerMain "$TOP/zoo.cfg"
   until_ok 120 answers || { tail -20 "$RUN/zookeeper.log" >&2; exit 1; }
