@@ -1,6 +1,7 @@
 package release
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -85,7 +86,11 @@ func (r Release) compile(ctx context.Context, bin string, packages []string) err
 	build := exec.CommandContext(ctx, "go", append(args, packages...)...)
 	build.Dir = r.Dir
 	if prereq.Long() {
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
+		toolchain, err := r.toolchain()
+		if err != nil {
+			return err
+		}
+		build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOTOOLCHAIN="+toolchain)
 	}
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build release %s: %w\n%s", r.Commit, err, out)
@@ -97,6 +102,15 @@ func (r Release) compile(ctx context.Context, bin string, packages []string) err
 		}
 	}
 	return nil
+}
+
+// toolchain returns the release of Go with which users built the programs. The go command downloads it as a module.
+func (r Release) toolchain() (string, error) {
+	mod, err := os.ReadFile(filepath.Join(r.Dir, "go.mod"))
+	if bytes.Contains(mod, []byte("\ngo 1.26")) {
+		return "go1.26.8", nil
+	}
+	return "local", err
 }
 
 var (
