@@ -64,7 +64,7 @@ func ReadCollected(value string, records any) error {
 	if err != nil {
 		return err
 	}
-	c := Collected{Type: codec.GoType().String()}
+	c := Collected{Type: serde.StoredName(codec.GoType())}
 	if err := c.RestoreJSON([]string{value}); err != nil {
 		return err
 	}

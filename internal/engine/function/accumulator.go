@@ -6,6 +6,7 @@ import (
 
 	"github.com/flink-go/flink-go/graph/operator"
 	"github.com/flink-go/flink-go/internal/engine/accumulators"
+	"github.com/flink-go/flink-go/internal/engine/serde"
 )
 
 // accumulate registers an accumulator in the task; a name in use by another kind fails the attempt.
@@ -59,8 +60,9 @@ func (c *RuntimeContext) List(name string) *accumulators.List {
 
 // Collected returns the accumulator of stream.Collect.
 func Collected(c *RuntimeContext, name string, record reflect.Type) *accumulators.Collected {
-	collected := accumulate(c, accumulators.CollectPrefix+name, &accumulators.Collected{Type: record.String()})
-	if collected.Type != record.String() {
+	stored := serde.StoredName(record)
+	collected := accumulate(c, accumulators.CollectPrefix+name, &accumulators.Collected{Type: stored})
+	if collected.Type != stored {
 		c.Fail(fmt.Errorf("the result %q is collected twice, as %s and as %s: use two names", name, collected.Type, record))
 	}
 	return collected

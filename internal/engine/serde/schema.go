@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/flink-go/flink-go/internal/sys/lazy"
 )
 
 // FormatVersion is the version of the byte format of records; it is part of every fingerprint.
@@ -78,10 +80,14 @@ func anonymous(s *Schema) *Schema {
 	return s
 }
 
-// storedName identifies a type with methods. The name of a generic one has the import paths of its arguments, so
-// the types of connectors, such as kafka.Header, keep the path under which they have been stored.
-func storedName(t reflect.Type) string {
-	return strings.ReplaceAll(t.String(), "flink-go/internal/connector/", "flink-go/internal/client/")
+// rawMessage matches the type of which json.RawMessage is an alias, by its short name or with its import path.
+var rawMessage = lazy.Regexp(`(^|[^/\w.])(?:(encoding/)json/)?jsontext\.Value\b`)
+
+// StoredName identifies a type in stored data. The name of a generic one has the import paths of its arguments. The
+// types of connectors, such as kafka.Header, and json.RawMessage keep the names under which they have been stored.
+func StoredName(t reflect.Type) string {
+	name := strings.ReplaceAll(t.String(), "flink-go/internal/connector/", "flink-go/internal/client/")
+	return rawMessage().ReplaceAllString(name, "${1}${2}json.RawMessage")
 }
 
 // schemaOf describes t; around are the types around it, from the outermost one.
@@ -90,7 +96,7 @@ func schemaOf(t reflect.Type, around []reflect.Type) *Schema {
 		return &Schema{Kind: "time"}
 	}
 	if ext := foreignOf(t); ext != nil {
-		return &Schema{Kind: ext.name, Type: storedName(t)}
+		return &Schema{Kind: ext.name, Type: StoredName(t)}
 	}
 	switch t.Kind() {
 	case reflect.Struct, reflect.Pointer, reflect.Slice, reflect.Map:

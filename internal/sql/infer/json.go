@@ -135,16 +135,23 @@ func (s *jsonSample) addRecords(text []byte, whole bool) error {
 		}
 		s.multiline = s.multiline || bytes.ContainsAny(text[start:d.InputOffset()], "\r\n") ||
 			end > 0 && !bytes.ContainsAny(text[end:start], "\r\n")
-		switch cut := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF); {
-		case cut && !whole:
+		switch {
+		case isCut(err) && !whole:
 			s.multiline = s.multiline || end == 0 && token == json.Delim('[') // only so can a huge array be read
 			return nil
-		case cut:
+		case isCut(err):
 			return errors.New("the file ends within a record")
 		case err != nil:
 			return fmt.Errorf("line %d: %w", 1+bytes.Count(text[:d.InputOffset()], []byte("\n")), err)
 		}
 	}
+}
+
+// isCut reports whether a decoder has met the end of its input. After More, only the text of the error says so.
+func isCut(err error) bool {
+	syntax, isSyntax := errors.AsType[*json.SyntaxError](err)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		isSyntax && syntax.Error() == "unexpected end of JSON input"
 }
 
 func (s *jsonSample) addRecord(d *json.Decoder, token json.Token) error {

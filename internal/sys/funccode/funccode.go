@@ -111,17 +111,20 @@ func Shape(f reflect.Value) []byte {
 // endOfConstants is a variable, which the linker puts after the code and the constants.
 var endOfConstants byte
 
+// closureOf returns the address of a function value, where its variables follow the address of its code.
+func closureOf(f any) uintptr { return (*[2]uintptr)(unsafe.Pointer(&f))[1] }
+
 // captures reports whether a function value holds variables. One that holds none is a constant.
 func captures(f any) bool {
-	value := (*[2]uintptr)(unsafe.Pointer(&f))[1]
+	value := closureOf(f)
 	return value < reflect.ValueOf(f).Pointer() || value > uintptr(unsafe.Pointer(&endOfConstants))
 }
 
-// Equal reports whether two functions are one, or have the same code and capture nothing.
+// Equal reports whether two functions are one, are values of one method, or have the same code and capture nothing.
 func Equal(f, g any) bool {
 	a, b := reflect.ValueOf(f), reflect.ValueOf(g)
-	if a.Pointer() == b.Pointer() {
-		return true
+	if a.Pointer() == b.Pointer() { // The closures of one literal share their code, whatever they capture.
+		return closureOf(f) == closureOf(g) || !captures(f) || strings.HasSuffix(nameAt(a.Pointer()), "-fm")
 	}
 	if a.Type() != b.Type() || captures(f) || captures(g) {
 		return false

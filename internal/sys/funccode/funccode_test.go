@@ -53,3 +53,11 @@ func TestFunctions(t *testing.T) {
 		}
 	}
 }
+
+func TestClosuresOfOneLiteralDiffer(t *testing.T) {
+	column := func(i int) func([]int) int { return func(row []int) int { return row[i] } }
+	first, text := column(0), new(bytes.Buffer)
+	if Equal(first, column(1)) || !Equal(first, first) || !Equal(text.Len, text.Len) {
+		t.Error("want two closures to differ, and a closure and a method to equal themselves")
+	}
+}

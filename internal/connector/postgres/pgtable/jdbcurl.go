@@ -206,8 +206,8 @@ func (d *database) readParameters(p *option.Values) {
 			", each with ! before it or none", parseAuthMethods),
 	})
 	if p.Choice("sslmode") == "verify-ca" && p.Choice("sslfactory") != javaFactory && !p.IsSet("sslrootcert") {
-		p.All.Warnf("without '%s' or the file ~/.postgresql/root.crt, verify-ca accepts the certificate that any "+
-			"public CA has issued for any host: set it, or use verify-full", p.Name("sslrootcert"))
+		p.All.Warnf("without '%s' or the file ~/.postgresql/root.crt, verify-ca trusts any public CA, and therefore "+
+			"also checks the host's name: set it, or use verify-full", p.Name("sslrootcert"))
 	}
 	for _, found := range fixedSettings().FindAllStringSubmatch(p.Text("options"), -1) {
 		p.All.Warnf("the setting %s in '%s' has no effect: the connector sets it itself", found[1], p.Name("options"))

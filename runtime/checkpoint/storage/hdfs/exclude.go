@@ -148,12 +148,21 @@ func (c *nameNodeConn) Write(packet []byte) (int, error) {
 	case "rename2":
 		parts[2] = slices.Clone(parts[2]).WithInt(fieldOverwrite, 0) // the last value of a field counts
 	default:
-		return c.Conn.Write(packet)
+		return c.send(packet)
 	}
-	if _, err := c.Conn.Write(hadoop.Packet(parts...)); err != nil {
+	if _, err := c.send(hadoop.Packet(parts...)); err != nil {
 		return 0, err
 	}
 	return len(packet), nil
+}
+
+// send notes a failure, because the library does not repeat a request that changes something.
+func (c *nameNodeConn) send(packet []byte) (int, error) {
+	n, err := c.Conn.Write(packet)
+	c.session.mu.Lock()
+	defer c.session.mu.Unlock()
+	c.session.broken = c.session.broken || err != nil
+	return n, err
 }
 
 func (c *nameNodeConn) Read(b []byte) (int, error) {

@@ -102,16 +102,16 @@ func (c *session) dialNameNode(_ context.Context, network, addr string) (net.Con
 	return &nameNodeConn{Conn: &authenticatedConn{Conn: authenticated}, session: c}, nil
 }
 
-// authenticatedConn drops the library's own handshake, which is its first two writes. The library has no login with a
-// delegation token, and does not protect its requests as hadoop.rpc.protection requires.
+// authenticatedConn drops the library's own handshake, which is its first write. Package hadoop has logged in
+// instead, with Kerberos or a delegation token, and protects the requests as hadoop.rpc.protection requires.
 type authenticatedConn struct {
 	net.Conn
-	dropped int
+	dropped bool
 }
 
 func (c *authenticatedConn) Write(b []byte) (int, error) {
-	if c.dropped < 2 {
-		c.dropped++
+	if !c.dropped {
+		c.dropped = true
 		return len(b), nil
 	}
 	return c.Conn.Write(b)
