@@ -56,12 +56,14 @@ def run(command: list[str]) -> int | None:
     for number in INTERRUPTIONS:
         if number == signal.SIGINT or signal.getsignal(number) != signal.SIG_IGN:  # nohup keeps working
             signal.signal(number, interrupt)
-    workload = subprocess.Popen(command)
+    workload = None
     try:
+        workload = subprocess.Popen(command)  # A signal may come when the workload runs, but before this returns.
         return wait(workload.pid)
     except SystemExit:
         with contextlib.suppress(ChildProcessError):
-            wait(workload.pid, GRACE)
+            if workload:
+                wait(workload.pid, GRACE)
         raise
     finally:
         send(signal.SIGTERM)
