@@ -25,6 +25,8 @@ import org.apache.iceberg.jdbc.JdbcCatalog;
 import org.apache.iceberg.rest.*;
 import org.apache.iceberg.types.*;
 import org.eclipse.jetty.ee10.servlet.*;
+import org.eclipse.jetty.http.UriCompliance;
+import org.eclipse.jetty.server.HttpConnectionFactory;
 import org.eclipse.jetty.server.Server;
 
 public class IcebergServer extends HttpServlet {
@@ -45,6 +47,10 @@ public class IcebergServer extends HttpServlet {
     handler.addServlet(new ServletHolder(new IcebergServer()), "/engine");
     handler.addServlet(new ServletHolder(new RESTCatalogServlet(new RESTCatalogAdapter(catalog))), "/*");
     var server = new Server(new InetSocketAddress("127.0.0.1", Integer.parseInt(args[1])));
+    // By default, Jetty refuses the escapes of names with a percent sign, and those that separate nested namespaces.
+    server.getConnectors()[0].getConnectionFactory(HttpConnectionFactory.class).getHttpConfiguration()
+        .setUriCompliance(UriCompliance.UNSAFE);
+    handler.getServletHandler().setDecodeAmbiguousURIs(true);
     server.setHandler(handler);
     server.start();
   }
