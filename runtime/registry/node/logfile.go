@@ -54,7 +54,7 @@ var (
 )
 
 // msgpack encodes log entries.
-var msgpack = &codec.MsgpackHandle{TimeNotBuiltin: true} //nolint:staticcheck // the library has no other way to set it
+var msgpack = &codec.MsgpackHandle{TimeNotBuiltin: true}
 
 func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
