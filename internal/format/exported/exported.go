@@ -3,6 +3,8 @@
 package exported
 
 import (
+	"encoding"
+	"encoding/json"
 	"fmt"
 	"reflect"
 
@@ -21,7 +23,7 @@ type checker struct {
 }
 
 func (c checker) check(t reflect.Type) error {
-	if c.seen[t] || describesItself(t) {
+	if c.seen[t] || c.describesItself(t) {
 		return nil
 	}
 	c.seen[t] = true
@@ -53,7 +55,7 @@ func (c checker) fields(t reflect.Type, outer map[reflect.Type]bool) (written []
 		}
 		switch {
 		case f.Tag.Get(c.tag) == "-" || f.Anonymous && outer[inner]:
-		case f.Anonymous && inner.Kind() == reflect.Struct && !describesItself(inner):
+		case f.Anonymous && inner.Kind() == reflect.Struct && !c.describesItself(inner):
 			w, h := c.fields(inner, outer)
 			written, hidden = append(written, w...), append(hidden, h...)
 		case f.IsExported():
@@ -67,7 +69,11 @@ func (c checker) fields(t reflect.Type, outer map[reflect.Type]bool) (written []
 
 // describesItself reports whether a type has its own encoding, or is a Protobuf message, whose unexported fields are
 // not its data.
-func describesItself(t reflect.Type) bool {
-	return jsonmethods.Marshals(t) || jsonmethods.MarshalsText(t) ||
-		reflect.PointerTo(t).Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
+func (c checker) describesItself(t reflect.Type) bool {
+	if c.tag == "json" && (jsonmethods.Marshals(t) || jsonmethods.MarshalsText(t)) {
+		return true
+	}
+	p := reflect.PointerTo(t)
+	return p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[encoding.TextMarshaler]()) ||
+		p.Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
 }

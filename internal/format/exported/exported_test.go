@@ -1,6 +1,7 @@
 package exported
 
 import (
+	"encoding/json/jsontext"
 	"math/big"
 	"reflect"
 	"testing"
@@ -28,5 +29,19 @@ func TestCheck(t *testing.T) {
 				t.Errorf("%T: %v", record, err)
 			}
 		}
+	}
+}
+
+type streamed struct{ text string }
+
+func (s streamed) MarshalJSONTo(e *jsontext.Encoder) error {
+	return e.WriteToken(jsontext.String(s.text))
+}
+
+func TestMethodsOfJSONV2CountOnlyForJSON(t *testing.T) {
+	record := reflect.TypeOf(struct{ Value streamed }{streamed{"a"}})
+	asJSON, asAvro := Check(record, "json"), Check(record, "avro")
+	if asJSON != nil || asAvro == nil {
+		t.Errorf("got %v for JSON and %v for Avro, want only Avro to refuse it", asJSON, asAvro)
 	}
 }
