@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -118,6 +119,7 @@ func TestFilesAreReadOrRefusedByName(t *testing.T) {
 		{small, map[string][]any{"city": {1.0}, "size": {1.0}}, "make it a STRING"},
 		{small, payments, "it is a model of LightGBM"},
 		{edit(fraud, `"version":[3,2,`, `"version":[4,0,`), payments, "XGBoost 4.0.0 is not supported"},
+		{edit(fraud, `"version":[3,2,`, `"version":[3,5,`), payments, "with a version from 1.6 to 3.4"},
 		{edit(fraud, `"left_children":[1,`, `"left_children":[0,`), payments, "damaged"},
 		{edit(edit(fraud, `[3,2,0]`, `[1,6,2]`), `nodes":[]`, `nodes":[0]`), payments, "splits of XGBoost 1"},
 		{fraud[:len(fraud)/2], payments, "damaged"},
@@ -125,6 +127,43 @@ func TestFilesAreReadOrRefusedByName(t *testing.T) {
 		{"", payments, "save_model"},
 	} {
 		if got := score(c.file, c.columns); !strings.Contains(got, c.want) {
+			t.Errorf("case %d: got %s, want %s", i, got, c.want)
+		}
+	}
+}
+
+func TestFormsOfXGBoostFiles(t *testing.T) {
+	// The tree gives 2 to the left and 4 to the right, and sends missing values left.
+	trees := func(threshold, more string) string {
+		return `"model":{` + more + `"gbtree_model_param":{"num_trees":"1"},"tree_info":[0],"trees":[{
+			"left_children":[1,-1,-1],"right_children":[2,-1,-1],"split_indices":[0,0,0],"split_type":[0,0,0],
+			"default_left":[1,0,0],"split_conditions":[` + threshold + `,2,4]}]}`
+	}
+	cats := func(enc string) string { return `"name":"gbtree",` + trees("1", `"cats":{"enc":[`+enc+`]},`) }
+	const gbtree, half = `"name":"gbtree",`, `"weight_drop":[0.5],`
+	numbers, extremes := []any{0.0, 1.0}, []any{nil, math.Inf(-1), 0.0, math.Inf(1)}
+	for i, c := range []struct {
+		minor   int
+		booster string
+		values  []any
+		want    string
+	}{
+		{2, `"name":"dart",` + half + `"gbtree":{` + gbtree + trees("1", "") + `}`, numbers, "[[1] [2]]"},
+		{3, gbtree + half + trees("1", ""), numbers, "[[1] [2]]"},
+		{4, gbtree + trees("1", half), numbers, "[[1] [2]]"},
+		{4, gbtree + trees("1", `"weight_drop":[1,1],`), numbers, "damaged"},
+		{3, gbtree + trees("-Infinity", ""), extremes, "[[2] [4] [4] [4]]"},
+		{3, gbtree + trees("Infinity", ""), extremes, "[[2] [2] [2] [4]]"},
+		{3, gbtree + trees("true", ""), numbers, "damaged"},
+		{4, cats(`{"offsets":[0,1,3],"values":[122,-61,-87]}`), []any{"z", "é"}, "[[2] [4]]"},
+		{3, cats(`{"offsets":[0,2,3],"values":[-61,-87,97]}`), []any{"a"}, "not ASCII"}, // These were éa and b.
+		{4, cats(`{"offsets":[0,1,2],"values":[122,-61]}`), []any{"z"}, "not ASCII"},
+		{4, cats(`{"type":12,"values":[1,-1]}`), []any{1.0, 65535.0}, "[[2] [4]]"},
+		{4, cats(`{"type":11,"values":[1,-1]}`), []any{1.0, -1.0}, "[[2] [4]]"},
+	} {
+		file := fmt.Sprintf(`{"version":[3,%d,0],"learner":{"objective":{"name":"reg:squarederror"},
+			"learner_model_param":{"base_score":"[0]","num_feature":"1"},"gradient_booster":{%s}}}`, c.minor, c.booster)
+		if got := score(file, map[string][]any{"x": c.values}); !strings.Contains(got, c.want) {
 			t.Errorf("case %d: got %s, want %s", i, got, c.want)
 		}
 	}

@@ -61,9 +61,12 @@ func (u *ubjson) integer(marker byte) int {
 }
 
 func (u *ubjson) float(x float64, bits int) {
-	if math.IsNaN(x) {
+	switch {
+	case math.IsNaN(x):
 		u.json = append(u.json, "null"...)
-	} else {
+	case math.IsInf(x, 0):
+		u.json = strconv.AppendQuote(u.json, strconv.FormatFloat(x, 'g', -1, bits))
+	default:
 		u.json = strconv.AppendFloat(u.json, x, 'g', -1, bits)
 	}
 }

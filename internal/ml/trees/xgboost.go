@@ -19,12 +19,12 @@ import (
 )
 
 // The versions of XGBoost whose files are known.
-var oldestXGBoost, newestXGBoost = []int{1, 6}, []int{3, 2}
+var oldestXGBoost, newestXGBoost = []int{1, 6}, []int{3, 4}
 
 var xgboostObjectives = map[string]link{
 	"reg:squarederror": identity, "reg:squaredlogerror": identity, "reg:pseudohubererror": identity,
-	"reg:absoluteerror": identity, "reg:quantileerror": identity, "reg:logistic": sigmoid,
-	"reg:gamma": exponential, "reg:tweedie": exponential, "count:poisson": exponential,
+	"reg:absoluteerror": identity, "reg:quantileerror": identity, "reg:expectileerror": identity,
+	"reg:logistic": sigmoid, "reg:gamma": exponential, "reg:tweedie": exponential, "count:poisson": exponential,
 	"binary:logistic": sigmoid, "multi:softprob": softmax, "multi:softmax": softmax,
 	"rank:ndcg": identity, "rank:map": identity, "rank:pairwise": identity,
 }
@@ -47,9 +47,10 @@ type xgboostFile struct {
 
 type xgboostBooster struct {
 	Name    string
-	Inner   *xgboostBooster `json:"gbtree"` // of dart
-	Weights []float32       `json:"weight_drop"`
+	Inner   *xgboostBooster `json:"gbtree"`      // of dart, before 3.3
+	Weights []float32       `json:"weight_drop"` // before 3.4
 	Model   struct {
+		Weights    []float32 `json:"weight_drop"`
 		Trees      []xgboostTree
 		Groups     []int `json:"tree_info"`
 		Parameters struct {
@@ -64,26 +65,48 @@ type xgboostBooster struct {
 type xgboostCategories struct {
 	Offsets []int
 	Values  []float64
+	Type    int // of numbers
+}
+
+// unsignedRanges has the number of values of uint16 and uint32, by their Type since XGBoost 3.4. UBJSON lacks these
+// types, so their upper halves are saved as negative numbers.
+var unsignedRanges = map[int]float64{12: 1 << 16, 14: 1 << 32}
+
+// xgboostValue is a threshold or the output of a leaf. It is quoted if it is infinite, and null if it is NaN.
+type xgboostValue float32
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (v *xgboostValue) UnmarshalJSON(text []byte) error {
+	if string(text) == "null" {
+		return nil
+	}
+	x, err := strconv.ParseFloat(string(bytes.Trim(text, `"`)), 32)
+	if err != nil {
+		return fmt.Errorf("split_conditions has %q, which is no float32", clip.Name(string(text)))
+	}
+	*v = xgboostValue(x)
+	return nil
 }
 
 type xgboostTree struct {
-	Left        []int     `json:"left_children"`
-	Right       []int     `json:"right_children"`
-	Features    []int32   `json:"split_indices"`
-	Values      []float32 `json:"split_conditions"`
-	DefaultLeft []int     `json:"default_left"`
-	Types       []int     `json:"split_type"`
-	Sets        []int32   `json:"categories"`
-	SetNodes    []int     `json:"categories_nodes"`
-	SetStarts   []int     `json:"categories_segments"`
-	SetSizes    []int     `json:"categories_sizes"`
+	Left        []int          `json:"left_children"`
+	Right       []int          `json:"right_children"`
+	Features    []int32        `json:"split_indices"`
+	Values      []xgboostValue `json:"split_conditions"`
+	DefaultLeft []int          `json:"default_left"`
+	Types       []int          `json:"split_type"`
+	Sets        []int32        `json:"categories"`
+	SetNodes    []int          `json:"categories_nodes"`
+	SetStarts   []int          `json:"categories_segments"`
+	SetSizes    []int          `json:"categories_sizes"`
 	Parameters  struct {
 		LeafSize int `json:"size_leaf_vector,string"`
 	} `json:"tree_param"`
 }
 
-// XGBoost writes NaN, which JSON lacks, as the condition of some categorical splits.
-var notANumber = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|NaN`)
+// XGBoost writes numbers that JSON lacks: NaN as the condition of some categorical splits, and since 3.3 -Infinity as
+// that of a split between missing values and all others.
+var notFinite = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|NaN|-?Infinity`)
 
 func parseXGBoost(content []byte) (file xgboostFile, err error) {
 	const want = "a file that save_model of XGBoost has written, with the extension .json or .ubj"
@@ -92,12 +115,16 @@ func parseXGBoost(content []byte) (file xgboostFile, err error) {
 		content, err = ubjsonToJSON(content)
 	case !bytes.HasPrefix(text, []byte("{")):
 		return file, otherFormat(content, want)
-	case bytes.Contains(content, []byte("NaN")):
-		content = notANumber.ReplaceAllFunc(content, func(token []byte) []byte {
-			if token[0] == '"' {
+	case bytes.Contains(content, []byte("NaN")), bytes.Contains(content, []byte("Infinity")):
+		content = notFinite.ReplaceAllFunc(content, func(token []byte) []byte {
+			switch token[0] {
+			case '"':
 				return token
+			case 'N':
+				return []byte("null")
+			default:
+				return strconv.AppendQuote(nil, string(token))
 			}
-			return []byte("null")
 		})
 	}
 	err = cmp.Or(err, json.Unmarshal(content, &file))
@@ -150,14 +177,18 @@ func readXGBoost(content []byte) (*forest, error) {
 	if f.Base, err = xgboostBase(p.Base, max(p.Classes, 1), link); err != nil {
 		return nil, err
 	}
-	if err := f.addXGBoostCategories(booster.Model.Cats.Enc); err != nil {
+	if err := f.addXGBoostCategories(booster.Model.Cats.Enc, file.Version); err != nil {
 		return nil, err
 	}
 	hasSets := func(t xgboostTree) bool { return len(t.SetNodes) > 0 }
 	if file.Version[0] < 2 && slices.ContainsFunc(booster.Model.Trees, hasSets) { // It sends rare categories another way.
 		return nil, errors.New("the categorical splits of XGBoost 1 are not supported: train with version 2 or later")
 	}
-	return f, f.addXGBoostTrees(booster, l.Booster.Weights, l.Attributes)
+	weights := l.Booster.Weights
+	if weights == nil {
+		weights = booster.Model.Weights
+	}
+	return f, f.addXGBoostTrees(booster, weights, l.Attributes)
 }
 
 // maxFeatures bounds features and classes, for which memory is allocated on the word of the file.
@@ -193,28 +224,37 @@ func xgboostBase(text string, groups int, l link) (base []float64, _ error) {
 	return base, nil
 }
 
-func (f *forest) addXGBoostCategories(all []xgboostCategories) error {
+func (f *forest) addXGBoostCategories(all []xgboostCategories, version []int) error {
 	if len(all) != 0 && len(all) != len(f.Features) {
 		return errDamaged
 	}
+	before34 := slices.Compare(version, []int{3, 4}) < 0
 	for i, c := range all {
 		if len(c.Offsets) == 0 {
+			for k, x := range c.Values {
+				if x < 0 && !before34 {
+					c.Values[k] += unsignedRanges[c.Type]
+				}
+			}
 			f.Features[i].Numbers = c.Values
 			continue
 		}
 		var text []byte
 		for _, b := range c.Values {
-			if b < 0 || b >= utf8.RuneSelf { // Its offsets count characters, and the last bytes are lost.
-				return fmt.Errorf("the categories of %s are not ASCII, which XGBoost does not save correctly: rename them",
-					clip.Name(f.Features[i].Name))
-			}
-			text = append(text, byte(b))
+			text = append(text, byte(int(b))) // The bytes are signed.
 		}
 		if !slices.IsSorted(c.Offsets) || c.Offsets[0] != 0 || c.Offsets[len(c.Offsets)-1] != len(text) {
 			return errDamaged
 		}
 		for k, end := range c.Offsets[1:] {
-			f.Features[i].Texts = append(f.Features[i].Texts, string(text[c.Offsets[k]:end]))
+			name := string(text[c.Offsets[k]:end])
+			// Before 3.4 the offsets count characters, and the last bytes are lost. Saving such a model again with a
+			// later version does not repair it.
+			if !utf8.ValidString(name) || before34 && utf8.RuneCountInString(name) != len(name) {
+				return fmt.Errorf("the categories of %s are not ASCII, which XGBoost before 3.4 does not save "+
+					"correctly: rename them, or train with 3.4", clip.Name(f.Features[i].Name))
+			}
+			f.Features[i].Texts = append(f.Features[i].Texts, name)
 		}
 	}
 	return nil
@@ -262,13 +302,18 @@ func (t *xgboostTree) nodes(weight float32) ([]node, error) {
 		if i < 0 || i >= size {
 			return node{}, nil, errDamaged
 		}
+		value := float32(t.Values[i])
 		if t.Left[i] == -1 {
-			return node{Value: float64(t.Values[i] * weight)}, nil, nil
+			return node{Value: float64(value * weight)}, nil, nil
 		}
 		n := node{Feature: t.Features[i], MissingRight: t.DefaultLeft[i] == 0, Categorical: t.Types[i] == 1}
 		switch k := slices.Index(t.SetNodes, i); {
+		case t.Types[i] == 0 && math.IsInf(float64(value), -1):
+			// All values go right, even -Inf. A node can only send them all left, so the children change places.
+			n.Value, n.MissingRight = math.Inf(1), !n.MissingRight
+			return n, []int{t.Right[i], t.Left[i]}, nil
 		case t.Types[i] == 0: // XGBoost goes left if a value is less.
-			n.Value = float64(math.Nextafter32(t.Values[i], float32(math.Inf(-1))))
+			n.Value = float64(math.Nextafter32(value, float32(math.Inf(-1))))
 		case !n.Categorical || k < 0 || k >= min(len(t.SetStarts), len(t.SetSizes)),
 			min(t.SetStarts[k], t.SetSizes[k]) < 0 || t.SetSizes[k] > len(t.Sets)-t.SetStarts[k]:
 			return n, nil, errDamaged

@@ -2,6 +2,7 @@
 import json
 import os
 import sys
+from pathlib import Path
 
 os.environ["OMP_NUM_THREADS"] = "1"
 import lightgbm as lgb
@@ -11,6 +12,7 @@ import xgboost as xgb
 from scipy.sparse import csr_matrix
 
 random = np.random.default_rng(7)
+VERSION = tuple(int(part) for part in xgb.__version__.split(".")[:2])
 CITIES, ZIPS = [f"city {i}" for i in range(40)], [9000, 17, 250, 3]
 
 
@@ -34,11 +36,16 @@ signal = (train.a.fillna(2) + train["b c"].fillna(-1).abs() / 2 + np.sin(train.t
 labels = {
     "value": signal, "positive": signal.abs() + 0.1, "share": 1 / (1 + np.exp(-signal)),
     "binary": (signal > 2.5).astype(int), "class": np.digitize(signal, [1.5, 3.5]),
+    "gaps": train.a.isna() * 5 + train["b c"].isna() * 3 + signal / 4,
 }
 views = {
     "frame": lambda t: t,
     "numbers": lambda t: t[["a", "b c", "tenths"]],
     "codes": lambda t: np.column_stack([t.a, t.tenths, t.city.cat.codes.replace(-1, np.nan)]),
+    "accents": lambda t: t.assign(city=t.city.cat.rename_categories(lambda c: "zé東🙂"[int(c[5:]) % 4] + c)),
+    "uint16": lambda t: t.assign(zip=t.zip.cat.rename_categories(np.array([9000, 17, 60_000, 3], np.uint16))),
+    "uint32": lambda t: t.assign(zip=t.zip.cat.rename_categories(np.array([9000, 17, 4 * 10**9, 3], np.uint32))),
+    "negative": lambda t: t.assign(zip=t.zip.cat.rename_categories(np.array([9000, 17, -250, 3], np.int16))),
 }
 cases = []
 
@@ -79,6 +86,18 @@ xgboost("classes.ubj", "class", objective="multi:softprob", num_class=3, num_par
 xgboost("numbers.ubj", "binary", "numbers", objective="binary:logistic", base_score=0.2)
 xgboost("codes.json", "value", "codes")
 xgboost("dart.json", "value", booster="dart", rate_drop=0.5)
+xgboost("dart.ubj", "class", booster="dart", rate_drop=0.5, objective="multi:softprob", num_class=3)
+xgboost("dropout.json", "value", rate_drop=0.5)  # Since 3.3, gbtree drops trees too.
+xgboost("one-leaf-value.json", "value", "numbers", multi_strategy="multi_output_tree")
+for extension in ".json", ".ubj":
+    # The constraint puts the missing values to the left of all others.
+    xgboost("gaps" + extension, "gaps", monotone_constraints={"a": -1})
+    xgboost("gaps-numbers" + extension, "gaps", "numbers", monotone_constraints={"a": -1}, tree_method="approx")
+    for view in ["negative"] + ["accents", "uint16", "uint32"] * (VERSION >= (3, 4)):
+        xgboost(view + extension, "value", view)
+if VERSION >= (3, 3):
+    assert "-Infinity" in Path(sys.argv[1], "gaps.json").read_text(), "no split has an infinite threshold"
+    xgboost("expectile.json", "value", objective="reg:expectileerror", expectile_alpha=0.8)
 xgboost("pruned.json", "value", "numbers", tree_method="exact", gamma=20)
 xgboost("leafwise.json", "value", "numbers", grow_policy="lossguide", max_depth=0, max_leaves=60)
 
@@ -134,9 +153,15 @@ refused = [
     ("several targets", xgb.train({}, xgb.DMatrix(train[["a"]], np.column_stack([signal, signal])), 1)),
     ("multi_output_tree", xgb.train({"objective": "multi:softprob", "num_class": 3, "multi_strategy": "multi_output_tree"},
                                     xgb.DMatrix(train[["a"]], labels["class"]), 1)),
-    ("not ASCII", xgb.train({}, xgb.DMatrix(pd.DataFrame({"a": pd.Categorical(["é", "z"])}), [0, 1],
-                                            enable_categorical=True), 1)),
+    ("several targets", xgb.train({"objective": "reg:quantileerror", "quantile_alpha": [0.2, 0.8]},
+                                  xgb.DMatrix(train[["a"]], signal), 1)),
 ]
+if VERSION >= (3, 3):
+    refused.append(("several targets", xgb.train({"objective": "reg:expectileerror", "expectile_alpha": [0.2, 0.8]},
+                                                 xgb.DMatrix(train[["a"]], signal), 1)))
+if VERSION < (3, 4):
+    accents = xgb.DMatrix(views["accents"](train), signal, enable_categorical=True)
+    refused.append(("not ASCII", xgb.train({}, accents, 1)))
 for name, settings, rows in [
     ("linear_tree", {"linear_tree": True}, train[["a"]]), ("sqrt", {"reg_sqrt": True}, train[["a"]]),
     ("cross_entropy_lambda", {"objective": "cross_entropy_lambda"}, train[["a"]]),
