@@ -15,6 +15,7 @@ import (
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats/json"
 	"github.com/flink-go/flink-go/internal/engine/drops"
+	"github.com/flink-go/flink-go/internal/format/jsonfields"
 	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 	"github.com/flink-go/flink-go/internal/format/timetext"
 	"github.com/flink-go/flink-go/internal/sys/clip"
@@ -228,18 +229,14 @@ func (f *jsonFormat) standardizeTimes(value stdjson.RawMessage, t reflect.Type) 
 }
 
 // memberType returns the type into which a struct or map decodes a member, nil if it has none.
-func memberType(t reflect.Type, name string) (found reflect.Type) {
+func memberType(t reflect.Type, name string) reflect.Type {
 	if t.Kind() == reflect.Map {
 		return t.Elem()
 	}
-	for _, field := range reflect.VisibleFields(t) {
-		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-		if key == "" {
-			key = field.Name
-		}
-		if field.IsExported() && (key == name || found == nil && strings.EqualFold(key, name)) {
-			found = field.Type
-		}
+	s := jsonfields.Of(t)
+	i := s.Find(name)
+	if i < 0 {
+		return s.Rest
 	}
-	return found
+	return s.Fields[i].Type
 }

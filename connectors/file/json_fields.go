@@ -7,9 +7,9 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/flink-go/flink-go/internal/engine/drops"
+	"github.com/flink-go/flink-go/internal/format/jsonfields"
 	"github.com/flink-go/flink-go/internal/sys/clip"
 )
 
@@ -25,18 +25,20 @@ func unsetFields(record reflect.Type, object string) (unset []unsetField) {
 	if record.Kind() != reflect.Struct || stdjson.Unmarshal([]byte(object), &members) != nil {
 		return nil
 	}
-	var lacking []reflect.StructField
-	for _, f := range reflect.VisibleFields(record) {
-		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if f.Anonymous || name == "-" {
-			continue
+	s := jsonfields.Of(record)
+	isSet := make([]bool, len(s.Fields)+len(s.Lost))
+	for key := range members {
+		i := s.Find(key)
+		if i >= 0 {
+			isSet[i] = true
+			delete(members, key)
 		}
-		before := len(members)
-		maps.DeleteFunc(members, func(key string, _ stdjson.RawMessage) bool {
-			return f.IsExported() && strings.EqualFold(key, cmp.Or(name, f.Name))
-		})
-		if len(members) == before && f.Type.Kind() != reflect.Pointer && !strings.Contains(options, "omit") {
-			lacking = append(lacking, f)
+	}
+	var lacking []reflect.StructField
+	for i, f := range slices.Concat(s.Fields, s.Lost) {
+		isShadowed := i >= len(s.Fields) && f.IsExported() // An outer field has taken its place on purpose.
+		if !isSet[i] && !isShadowed && f.Type.Kind() != reflect.Pointer && !f.Has("omitempty") && !f.Has("omitzero") {
+			lacking = append(lacking, f.StructField)
 		}
 	}
 	for _, f := range lacking {

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"net/url"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/format/hive"
+	"github.com/flink-go/flink-go/internal/format/jsonfields"
 	"github.com/flink-go/flink-go/internal/format/timetext"
 )
 
@@ -100,7 +102,7 @@ func partitionFields(record reflect.Type, tag, location string) (fields []partit
 		return nil
 	}
 	plain := func(name string) string { return strings.ReplaceAll(name, "_", "") }
-	for _, f := range reflect.VisibleFields(record) {
+	for _, f := range candidateFields(record, tag) {
 		if !f.IsExported() || f.Anonymous || f.Tag.Get(tag) == "-" {
 			continue
 		}
@@ -109,6 +111,22 @@ func partitionFields(record reflect.Type, tag, location string) (fields []partit
 		matches := func(column string) bool { return strings.EqualFold(plain(column), plain(name)) }
 		if c, ok := partition.Find(matches); ok {
 			fields = append(fields, partitionField{c, name, f.Index})
+		}
+	}
+	return fields
+}
+
+// candidateFields returns the fields that Go promotes to a struct, and for JSON also those that a tag embeds.
+func candidateFields(record reflect.Type, tag string) []reflect.StructField {
+	fields := reflect.VisibleFields(record)
+	if tag != "json" {
+		return fields
+	}
+	fields = slices.DeleteFunc(fields, jsonfields.Embeds)
+	for _, f := range jsonfields.Of(record).Fields {
+		isSame := func(other reflect.StructField) bool { return slices.Equal(other.Index, f.Index) }
+		if !slices.ContainsFunc(fields, isSame) {
+			fields = append(fields, f.StructField)
 		}
 	}
 	return fields

@@ -67,6 +67,22 @@ func TestFieldsTakePartitionValuesThatTheFileLacks(t *testing.T) {
 	}
 }
 
+func TestJSONFieldsThatATagEmbedsTakePartitionValuesAndTimeLayouts(t *testing.T) {
+	type origin struct {
+		Country string
+		At      time.Time
+	}
+	type record struct {
+		Origin origin               `json:",embed"`
+		Others map[string]time.Time `json:",embed"`
+	}
+	dir := write(t, map[string]string{"country=DE/f": `{"at":"03/04/2024","paid":"05/04/2024"}`})
+	got := read(t, JSON[record](dir, TimeLayout("02/01/2006")), 1).Values()
+	if len(got) != 1 || got[0].Origin.Country != "DE" || got[0].Origin.At.Day() != 3 || got[0].Others["paid"].Day() != 5 {
+		t.Errorf("got %v", got)
+	}
+}
+
 func TestStrictJSON(t *testing.T) {
 	dir := write(t, map[string]string{"f": `{"N":1.0}` + "\n" + `{"N":null}` + "\n{}\n"})
 	res := read(t, JSON[struct{ N int }](dir, StrictJSON(), OnBadRecord(Skip)), 1)

@@ -91,7 +91,7 @@ func (in *inspection) object(s *shape, i int, top bool) int {
 		if k >= 0 {
 			member, name, seen[k] = s.keys[k].shape, s.keys[k].name, true
 		}
-		if top && k >= 0 {
+		if top && (k >= 0 || s.element != nil) {
 			in.matched++
 		} else if top {
 			in.unknown++

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/flink-go/flink-go/internal/format/jsonfields"
 	"github.com/flink-go/flink-go/internal/format/jsonscan"
 	"github.com/flink-go/flink-go/internal/format/jsonstruct"
 	"github.com/flink-go/flink-go/internal/sys/rawmem"
@@ -170,15 +171,15 @@ func (c *parserCompiler) structParser(t reflect.Type) parseFunc {
 	if !usual || len(fields) > maxFields {
 		return nil
 	}
-	names, o := new(shape), new(structParser)
+	o := new(structParser)
 	for _, f := range fields {
 		of := fieldParser{parser: c.parserOf(f.typ), offset: f.offset, plain: plainKind(f.typ, hasOwnRules)}
 		if f.behind != nil {
 			of = fieldParser{parser: embeddedParser(f, of.parser)}
 		}
-		names.keys, o.fields = append(names.keys, key{name: f.name}), append(o.fields, of)
+		o.fields = append(o.fields, of)
 	}
-	o.object, c.structs[t] = jsonscan.NewObject(names.find), o
+	o.object, c.structs[t] = jsonscan.NewObject(jsonfields.Of(t).Find), o
 	return o.parse
 }
 

@@ -121,3 +121,18 @@ func testWarningWhenNoKeyMatches[T any](t *testing.T) {
 		}
 	}
 }
+
+func TestRulesFollowTheOptionsEmbedAndCase(t *testing.T) {
+	type order struct {
+		ID   int            `json:"id,case:strict"`
+		Rest map[string]int `json:",embed"`
+	}
+	var got order
+	d := Decoder{Strict: true}
+	if err := d.Decode([]byte(`{"id":1,"Rest":2.0}`), &got); err != nil || got.ID != 1 || got.Rest["Rest"] != 2 {
+		t.Errorf("got %v, %v", got, err)
+	}
+	if err := d.Decode([]byte(`{"ID":1}`), &got); !strings.Contains(fmt.Sprint(err), "id is missing") {
+		t.Errorf("got %v, %v, want a missing key", got, err)
+	}
+}

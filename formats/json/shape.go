@@ -1,14 +1,13 @@
 package json
 
 import (
-	"cmp"
 	"encoding"
 	"encoding/json"
 	"reflect"
 	"slices"
-	"strings"
 	"sync"
 
+	"github.com/flink-go/flink-go/internal/format/jsonfields"
 	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 	"github.com/flink-go/flink-go/internal/sys/lazy"
 )
@@ -17,8 +16,9 @@ import (
 type shape struct {
 	kind     reflect.Kind // behind pointers; Invalid if the type decodes itself
 	nullable bool
-	element  *shape // of a slice, array or map
-	keys     []key  // of a struct
+	element  *shape             // of a slice, array or map, or of the map that a struct embeds
+	fields   *jsonfields.Struct // of a struct
+	keys     []key              // one for each of those
 }
 
 type key struct {
@@ -71,6 +71,10 @@ func shapeOf(t reflect.Type, known map[reflect.Type]*shape) *shape {
 	case reflect.Slice, reflect.Array, reflect.Map:
 		s.element = shapeOf(t.Elem(), known)
 	case reflect.Struct:
+		s.fields = jsonfields.Of(t)
+		if s.fields.Rest != nil {
+			s.element = shapeOf(s.fields.Rest, known)
+		}
 		fields, _ := fieldsOf(t)
 		for _, f := range fields {
 			of := shapeOf(f.typ, known)
@@ -87,10 +91,10 @@ func hasOwnRules(t reflect.Type) bool {
 
 // find returns the index of the key that a name stands for, or -1.
 func (s *shape) find(name string) int {
-	if i := slices.IndexFunc(s.keys, func(k key) bool { return k.name == name }); i >= 0 {
-		return i
+	if s.fields == nil {
+		return -1
 	}
-	return slices.IndexFunc(s.keys, func(k key) bool { return strings.EqualFold(k.name, name) })
+	return s.fields.Find(name)
 }
 
 // field is a field of a struct, or of one that it embeds.
@@ -99,8 +103,6 @@ type field struct {
 	typ                 reflect.Type
 	behind              []embeddedPointer
 	offset              uintptr // in the target of the last of those, or else in the struct
-	depth               int     // of embedding
-	tagged              bool
 	omitEmpty, omitZero bool
 }
 
@@ -113,57 +115,26 @@ var usualTag = lazy.Regexp(`^[\pL\d_@$#.:/ -]*(,omitempty|,omitzero)*$`)
 
 // fieldsOf returns the fields that encoding/json sees, in its order. A struct is not usual if it needs further rules,
 // such as those of the option "string".
-func fieldsOf(t reflect.Type) (visible []field, usual bool) {
-	list := fieldList{usual: true}
-	list.add(t, field{}, nil)
-	for i, f := range list.all {
-		hidden := false
-		for j, other := range list.all {
-			if i != j && other.name == f.name {
-				hidden = hidden || other.depth < f.depth || other.depth == f.depth && (other.tagged || !f.tagged)
-				list.usual = list.usual && other.depth != f.depth
+func fieldsOf(t reflect.Type) (fields []field, usual bool) {
+	s := jsonfields.Of(t)
+	usual = s.Rest == nil && !slices.ContainsFunc(s.Lost, func(f jsonfields.Field) bool {
+		return f.IsExported() && !slices.ContainsFunc(s.Fields, func(outer jsonfields.Field) bool {
+			return outer.Key == f.Key && len(outer.Index) < len(f.Index)
+		})
+	})
+	for _, seen := range s.Fields {
+		f := field{name: seen.Key, typ: seen.Type, omitEmpty: seen.Has("omitempty"), omitZero: seen.Has("omitzero")}
+		for depth := range len(seen.Index) - 1 {
+			embedded := t.FieldByIndex(seen.Index[:depth+1])
+			f.offset += embedded.Offset
+			if embedded.Type.Kind() == reflect.Pointer {
+				f.behind, f.offset = append(f.behind, embeddedPointer{f.offset, embedded.Type.Elem()}), 0
+				usual = usual && embedded.IsExported() // Otherwise encoding/json cannot allocate it.
 			}
 		}
-		if !hidden {
-			visible = append(visible, f)
-		}
+		f.offset += seen.Offset
+		usual = usual && seen.IsExported() && usualTag().MatchString(seen.Tag.Get("json"))
+		fields = append(fields, f)
 	}
-	return visible, list.usual
-}
-
-type fieldList struct {
-	all   []field
-	usual bool
-}
-
-// add adds the fields of a struct that has the place of a field.
-func (l *fieldList) add(t reflect.Type, at field, enclosing []reflect.Type) {
-	for declared := range t.Fields() {
-		tag, inner := declared.Tag.Get("json"), declared.Type
-		name, options, _ := strings.Cut(tag, ",")
-		if inner.Kind() == reflect.Pointer {
-			inner = inner.Elem()
-		}
-		embeds := (declared.Anonymous || tag == ",embed" && declared.IsExported()) && inner.Kind() == reflect.Struct
-		if tag == "-" || !declared.IsExported() && !embeds {
-			continue
-		}
-		l.usual = l.usual && usualTag().MatchString(tag) &&
-			(declared.IsExported() || name == "" && inner == declared.Type)
-		f := field{
-			name: cmp.Or(name, declared.Name), typ: declared.Type, behind: at.behind,
-			offset: at.offset + declared.Offset, depth: len(enclosing), tagged: name != "",
-			omitEmpty: slices.Contains(strings.Split(options, ","), "omitempty"),
-			omitZero:  slices.Contains(strings.Split(options, ","), "omitzero"),
-		}
-		switch {
-		case !embeds || name != "":
-			l.all = append(l.all, f)
-		case inner != t && !slices.Contains(enclosing, inner):
-			if inner != declared.Type {
-				f.behind, f.offset = append(slices.Clip(f.behind), embeddedPointer{f.offset, inner}), 0
-			}
-			l.add(inner, f, append(enclosing, t))
-		}
-	}
+	return fields, usual
 }

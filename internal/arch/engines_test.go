@@ -57,7 +57,7 @@ func TestClientsLinkNoEngine(t *testing.T) {
 	allowed := []string{
 		module + "/api/service", module + "/core", module + "/internal/client/serviceclient", module + "/internal/sys",
 		module + "/internal/transport", module + "/internal/format/exported", module + "/internal/format/jsonmethods",
-		"github.com/cenkalti/backoff", "golang.org/x/sys",
+		module + "/internal/format/jsonfields", "github.com/cenkalti/backoff", "golang.org/x/sys",
 	}
 	linked := readImports(t).closure(module + "/api/service")
 	if !slices.Contains(linked, module+"/internal/transport/servicewire") {

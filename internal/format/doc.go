@@ -6,6 +6,7 @@
 //	csvscan        the cells of CSV records
 //	exported       the structs of which a format would write nothing
 //	hive           partition values in directory names
+//	jsonfields     the fields of a struct that encoding/json reads and writes
 //	jsonmethods    the methods by which a type writes or reads its own JSON
 //	jsonscan       the tokens of JSON
 //	jsonstruct     JSON objects into and out of Go structs, with vector instructions

@@ -1,18 +1,16 @@
 package elasticsearch
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/formats/changelog"
 	"github.com/flink-go/flink-go/internal/format/exported"
+	"github.com/flink-go/flink-go/internal/format/jsonfields"
 	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 )
 
@@ -135,18 +133,12 @@ func mappingOf(t reflect.Type, outer []reflect.Type) Field {
 }
 
 func propertiesOf(t reflect.Type, outer []reflect.Type) map[string]Field {
-	embedded, own := map[string]Field{}, map[string]Field{}
-	for f := range t.Fields() {
-		tag := f.Tag.Get("json")
-		name, _, _ := strings.Cut(tag, ",")
-		switch m := mappingOf(f.Type, outer); {
-		case tag == "-":
-		case f.Anonymous && name == "" && m.Properties != nil:
-			maps.Copy(embedded, m.Properties)
-		case f.IsExported() && (m.Type != "" || m.Properties != nil):
-			own[cmp.Or(name, f.Name)] = m
+	properties := map[string]Field{}
+	for _, f := range jsonfields.Of(t).Fields {
+		m := mappingOf(f.Type, outer)
+		if m.Type != "" || m.Properties != nil {
+			properties[f.Key] = m
 		}
 	}
-	maps.Copy(embedded, own)
-	return embedded
+	return properties
 }

@@ -290,6 +290,20 @@ func TestMapping(t *testing.T) {
 	}
 }
 
+func TestMappingHasTheKeysThatJSONWrites(t *testing.T) {
+	type price struct{ Net, Extra float64 }
+	type offer struct {
+		Price price          `json:",embed"`
+		Rest  map[string]int `json:",embed"`
+		Extra any
+	}
+	f := newFake(t)
+	f.mapping = `{}`
+	err := write[offer](t, es.Append[offer](f.URL, "i"))
+	f.held()
+	wantText(t, fmt.Sprint(f.added, " ", err), `{"properties":{"Net":{"type":"double"}}} <nil>`)
+}
+
 func TestMappingWithoutSubobjects(t *testing.T) {
 	type metric struct {
 		Max  float64 `json:"time.max"`

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/flink-go/flink-go/internal/format/jsonfields"
 )
 
 // Keys converts the keys of a view to their text, which is what its state and its clients go by. The text of a string
@@ -52,6 +54,11 @@ func checkKey(t reflect.Type) error {
 		if err := checkKey(f.Type); err != nil {
 			return fmt.Errorf("field %s: %w", f.Name, err)
 		}
+	}
+	lost := jsonfields.Of(t).Lost
+	if len(lost) > 0 {
+		return fmt.Errorf("JSON leaves out its field %s, because another has the name %q: give one of them another "+
+			"name in a json tag", lost[0].Name, lost[0].Key)
 	}
 	return nil
 }

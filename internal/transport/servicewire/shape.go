@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/internal/format/exported"
+	"github.com/flink-go/flink-go/internal/format/jsonfields"
 	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 )
 
@@ -89,18 +90,14 @@ func (s *Shape) add(path string, t reflect.Type, outer []reflect.Type) error {
 	return nil
 }
 
+// addFields appends no part for an embedded map, whose keys cannot be told from renamed fields.
 func (s *Shape) addFields(path string, t reflect.Type, outer []reflect.Type) (err error) {
-	for f := range t.Fields() {
-		tag, inner := f.Tag.Get("json"), pointee(f.Type)
-		name, _, _ := strings.Cut(tag, ",")
-		embeds := f.Anonymous && inner.Kind() == reflect.Struct
-		switch {
-		case tag == "-", !f.IsExported() && !embeds:
-		case !embeds || name != "":
-			err = cmp.Or(err, s.add(path+"."+cmp.Or(name, f.Name), f.Type, outer))
-		case !slices.Contains(outer, inner):
-			err = cmp.Or(err, s.addFields(path, inner, append(outer, inner)))
-		}
+	fields := jsonfields.Of(t)
+	for _, f := range fields.Fields {
+		err = cmp.Or(err, s.add(path+"."+f.Key, f.Type, outer))
+	}
+	if fields.Rest != nil {
+		err = cmp.Or(err, new(Shape).add(path+"[]", fields.Rest, outer))
 	}
 	return err
 }

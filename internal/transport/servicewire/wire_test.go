@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"os"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -79,6 +81,31 @@ func TestShapeOfAClientMustBeWithinThatOfTheJob(t *testing.T) {
 				t.Errorf("%T: %v", client, err)
 			}
 		}
+	}
+}
+
+func TestShapeHasTheKeysThatJSONWrites(t *testing.T) {
+	type base struct{ ID, Total int }
+	type order struct {
+		Base base              `json:",embed"`
+		Rest map[string]string `json:",embed"`
+		ID   string
+	}
+	got, err := ShapeOf(reflect.TypeFor[order]())
+	if err != nil || got.String() != "Total (integer), ID (string)" {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestAKeyWithAHiddenFieldIsRefused(t *testing.T) {
+	type Shop struct{ ID int }
+	type key struct {
+		Shop
+		ID int
+	}
+	_, err := KeysOf(reflect.TypeFor[key]())
+	if !strings.Contains(fmt.Sprint(err), `another has the name "ID"`) {
+		t.Errorf("got %v, although the keys of all shops would be one", err)
 	}
 }
 
