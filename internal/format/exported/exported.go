@@ -3,8 +3,6 @@
 package exported
 
 import (
-	"encoding"
-	"encoding/json"
 	"fmt"
 	"reflect"
 
@@ -67,13 +65,9 @@ func (c checker) fields(t reflect.Type, outer map[reflect.Type]bool) (written []
 	return written, hidden
 }
 
-// describesItself reports whether a type has its own encoding, or is a Protobuf message, whose unexported fields are
-// not its data.
+// describesItself reports whether a type writes its own JSON, or is a Protobuf message, whose unexported fields are not
+// its data. No method can write a record of Avro.
 func (c checker) describesItself(t reflect.Type) bool {
-	if c.tag == "json" && (jsonmethods.Marshals(t) || jsonmethods.MarshalsText(t)) {
-		return true
-	}
-	p := reflect.PointerTo(t)
-	return p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[encoding.TextMarshaler]()) ||
-		p.Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
+	return c.tag == "json" && (jsonmethods.Marshals(t) || jsonmethods.MarshalsText(t)) ||
+		reflect.PointerTo(t).Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
 }

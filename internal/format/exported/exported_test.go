@@ -3,6 +3,7 @@ package exported
 import (
 	"encoding/json/jsontext"
 	"math/big"
+	"net/netip"
 	"reflect"
 	"testing"
 	"time"
@@ -38,10 +39,11 @@ func (s streamed) MarshalJSONTo(e *jsontext.Encoder) error {
 	return e.WriteToken(jsontext.String(s.text))
 }
 
-func TestMethodsOfJSONV2CountOnlyForJSON(t *testing.T) {
-	record := reflect.TypeOf(struct{ Value streamed }{streamed{"a"}})
-	asJSON, asAvro := Check(record, "json"), Check(record, "avro")
-	if asJSON != nil || asAvro == nil {
-		t.Errorf("got %v for JSON and %v for Avro, want only Avro to refuse it", asJSON, asAvro)
+func TestMethodsCountOnlyForJSON(t *testing.T) {
+	for _, record := range []any{streamed{"a"}, time.Time{}, netip.Addr{}} {
+		asJSON, asAvro := Check(reflect.TypeOf(record), "json"), Check(reflect.TypeOf(record), "avro")
+		if asJSON != nil || asAvro == nil {
+			t.Errorf("%T: got %v for JSON and %v for Avro, want only Avro to refuse it", record, asJSON, asAvro)
+		}
 	}
 }
