@@ -8,6 +8,7 @@ export default defineConfig({
   server: { proxy: { "/v1": process.env.FLINK_GO ?? "http://127.0.0.1:8081" } },
   build: {
     target: "es2022",
+    license: { fileName: "licenses.txt" }, // The licenses of the bundled libraries demand their notices.
     modulePreload: { polyfill: false },
     rolldownOptions: {
       output: { entryFileNames: "app.js", chunkFileNames: "[name].js", assetFileNames: "[name][extname]" },
