@@ -20,7 +20,11 @@ func IsPlannerKey(key string) bool {
 
 // In returns the value of the option among the settings of a SQL session, which CheckSetting has accepted.
 func (o Option[T]) In(settings map[string]string) T {
-	text := strings.TrimSpace(settings[o.Key])
+	text, isSet := settings[o.Key]
+	for i := 0; !isSet && i < len(o.Older); i++ {
+		text, isSet = settings[o.Older[i]]
+	}
+	text = strings.TrimSpace(text)
 	if v, err := o.Type.Parse(text); err == nil && text != "" {
 		return v
 	}

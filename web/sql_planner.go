@@ -65,7 +65,7 @@ func newSQLService(s *Server, routes http.Handler) (*sqlService, error) {
 	sql.startPool()
 	sql.gateway = sqlgateway.New(sqlgateway.Config{
 		Ask: sql.answer, Submit: sql.submitJob, Client: client, Log: s.log, Settings: settings,
-		Run: sql.run, Tables: sql.tables,
+		Run: sql.run, Tables: sql.tables, ReadSnapshot: sql.readSnapshot,
 		Catalog: func(ctx context.Context) (*catalog.Catalog, error) {
 			if !sql.hasOwnTopics() || conf.SQLGatewayQueryTimeout.Get(c) == 0 {
 				return nil, nil
@@ -232,6 +232,16 @@ func (s *sqlService) checkSharedRegistry(settings map[string]string) error {
 		return invalid("A script cannot set %s, because the cluster would send its credentials there.", key)
 	}
 	return nil
+}
+
+func (s *sqlService) readSnapshot(ctx context.Context, snapshot string) (*pb.CheckpointMetadata, error) {
+	if err := s.checkLocation(conf.ExecutionStateRecoveryPath.Key, snapshot); err != nil {
+		return nil, err
+	}
+	if s.cfg.ReadCheckpoint == nil {
+		return nil, errors.New("this server cannot read snapshots")
+	}
+	return s.cfg.ReadCheckpoint(ctx, snapshot)
 }
 
 func (s *sqlService) submitJob(

@@ -88,6 +88,7 @@ type sqlClient struct {
 	cluster  *sqlCluster       // nil: jobs run in this process
 	last     *session.Plan     // the latest script that was planned
 	inShell  bool
+	starts   sqljob.Starts // of the jobs of the shell
 }
 
 func (a *app) sql(ctx context.Context, f sqlFlags) error {
@@ -191,7 +192,9 @@ func (s *sqlClient) runScript(ctx context.Context, script session.Script) error 
 	script.Topic, script.Catalog, script.Storage = s.cluster.topics(ctx), s.cluster.catalog(ctx), planningStorage()
 	script.Topics, script.Around = s.cluster.liveTopics(ctx), s.cluster.around(ctx)
 	plan, err := session.NewPlan(script, s.settings, s.warn)
-	if err == nil && !s.inShell { // In the shell, a SET is later than the command.
+	if err == nil && s.inShell { // There, a SET is later than the command.
+		err = plan.Admit(ctx, s.starts)
+	} else if err == nil {
 		err = plan.CheckSnapshots(ctx, s.cluster == nil)
 	}
 	if err == nil {
@@ -296,7 +299,7 @@ func (s *sqlClient) shell(ctx context.Context) error {
 	if home, _ := lookupEnv(s.environ, "HOME"); history == "" && home != "" {
 		history = filepath.Join(home, ".flink-go-sql-history")
 	}
-	s.inShell = true
+	s.inShell, s.starts = true, sqljob.Starts{}
 	return (&shell.Shell{
 		Execute: func(ctx context.Context, statement string) error {
 			err := s.runScript(ctx, session.Script{Name: "<input>", Text: []byte(statement)})

@@ -66,6 +66,7 @@ type Answer struct {
 	Visits   []Visit          `json:",omitempty"` // changes of external catalogs, which precede all else
 	Job      *Spec
 	MaxRows  *int64 `json:",omitempty"` // after which the query is complete, although its Job runs on
+	Start    *Start `json:",omitempty"` // of Job, if it has a snapshot
 	// JobSettings are those of Job that are not for the planner.
 	JobSettings map[string]string
 

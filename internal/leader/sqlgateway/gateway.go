@@ -22,6 +22,7 @@ import (
 	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/leader/sqlpool"
+	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
 // Limits. A query buffers only the page that its client may ask for again; its other rows wait where it runs.
@@ -45,6 +46,9 @@ type Config struct {
 	Catalog func(context.Context) (*catalog.Catalog, error)
 	// Submit starts the job of an answer, and returns its warnings. With a clientTimeout, the job needs heartbeats.
 	Submit func(ctx context.Context, id core.JobID, a *sqljob.Answer, clientTimeout time.Duration) ([]string, error)
+	// ReadSnapshot returns the metadata of a snapshot that a statement names.
+	ReadSnapshot func(ctx context.Context, snapshot string) (*pb.CheckpointMetadata, error)
+
 	Client *rest.Client // of this cluster
 	Log    *slog.Logger
 
@@ -109,6 +113,7 @@ type Session struct {
 	unreported []string   // warnings about the session's settings, for the first statement
 	warnings   []string   // of the latest statement
 	warningJob core.JobID // of that statement; zero if it has none
+	starts     sqljob.Starts
 }
 
 func sizeOf(settings map[string]string) (n int) {
@@ -126,6 +131,7 @@ func (g *Gateway) Open(owner string, properties map[string]string) (*Session, er
 	ready := make(chan struct{})
 	close(ready)
 	s := &Session{Handle: uuid.NewString(), g: g, owner: owner, settings: g.Settings(), planned: ready}
+	s.starts = sqljob.Starts{}
 	maps.Copy(s.settings, properties)
 	checked := maps.Clone(s.settings)
 	maps.DeleteFunc(checked, func(key, _ string) bool { return sqljob.IsClientKey(key) })

@@ -210,6 +210,9 @@ func (o *Operation) start(statement Statement) (rows []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := o.s.starts.Admit(o.ctx, a.Start, g.cfg.ReadSnapshot); err != nil {
+		return nil, mistake(err)
+	}
 	o.result = Result{Columns: a.Columns, HasContent: true, Query: o.inline != nil || a.Job != nil && a.Columns != nil}
 	o.result.Updating, o.result.Client = a.Updating, a.Client
 	o.warn(append(o.s.unreported, a.Warnings()...))

@@ -141,7 +141,7 @@ func (p *Plan) describeAction(a *sqljob.Answer, runs bool) (*Job, error) {
 	p.warnOfNewJob(context.Background(), only.job)
 	if only.job != nil && (!runs || only.job.Inline == nil) {
 		spec := only.job.Spec()
-		a.Job, a.MaxRows = &spec, only.job.endsAfter()
+		a.Job, a.MaxRows, a.Start = &spec, only.job.endsAfter(), only.job.start()
 	}
 	if only.result == nil {
 		return only.job, nil

@@ -175,7 +175,7 @@ func (p *Program) Exec(s syntax.Statement) error {
 		if body.Key == "" || body.Reset {
 			return syntax.Errorf(s.Pos, "a program can only SET 'key' = 'value'")
 		}
-		if path := conf.ExecutionStateRecoveryPath; body.Key == path.Key || slices.Contains(path.Older, body.Key) {
+		if isSnapshotKey(body.Key) {
 			return syntax.Errorf(s.Pos, "a program cannot SET %s: pass it with -D, or use flink-go run -s", body.Key)
 		}
 		if conf.IsEncryptionKey(body.Key) {

@@ -6,17 +6,15 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/internal/control/jobfolder"
+	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/identity"
 	"github.com/flink-go/flink-go/internal/sql/syntax"
+	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
-
-// snapshotPatience limits the reading of a snapshot's metadata.
-const snapshotPatience = 10 * time.Second
 
 // CheckSnapshots refuses a script whose jobs would share one job's snapshot, or ignore the one that the command names.
 // It is for a client that is about to run the whole script. A worker must not call it, because its job may be older
@@ -85,31 +83,59 @@ func (p *Plan) startingFrom(snapshot string, jobs []*Job) []*Job {
 // checkShared lets several jobs start from a snapshot only if each continues one of its sinks, as when a statement set
 // is split. Any other job would take over the positions of the sources, and skip or repeat rows.
 func (p *Plan) checkShared(ctx context.Context, snapshot string, jobs []*Job) error {
-	ctx, cancel := context.WithTimeout(ctx, snapshotPatience)
+	ctx, cancel := context.WithTimeout(ctx, sqljob.SnapshotPatience)
 	defer cancel()
 	remedy := fmt.Sprintf("resume each job with a script that has only its INSERT, or SET '%s' before each "+
 		"INSERT, to the job's own snapshot or to '' for a new job", conf.ExecutionStateRecoveryPath.Key)
-	meta, err := checkpoint.Read(ctx, p.storage, snapshot)
+	meta, err := p.readSnapshot(ctx, snapshot)
 	if err != nil {
 		return syntax.Errorf(jobs[1].at, "%d jobs would start from %s, and it is not known which of them has taken "+
 			"it (%v): %s", len(jobs), snapshot, err, remedy)
 	}
-	stored := map[string]bool{}
-	for _, v := range meta.GetVertices() {
-		for _, op := range v.GetOperators() {
-			stored[op.GetUid()] = true
-		}
-	}
 	var uids identity.UIDs // It numbers the sinks of one table, as for a statement set.
 	for _, j := range jobs {
-		hasSink := false
-		for _, o := range j.planned.outputs {
-			hasSink = stored[uids.SinkUID(o.Table)] || hasSink
-		}
-		if !hasSink {
+		if !sqljob.HasOperator(meta, j.sinkUIDs(&uids)) {
 			return syntax.Errorf(j.at, "%d jobs would start from %s, but not all of them have taken it, so rows "+
 				"would be skipped or repeated: %s", len(jobs), snapshot, remedy)
 		}
 	}
 	return nil
+}
+
+// Admit is the check of snapshots for a session that gets its statements one by one; see sqljob.Starts.
+func (p *Plan) Admit(ctx context.Context, earlier sqljob.Starts) error {
+	for _, j := range p.Jobs() {
+		if err := earlier.Admit(ctx, j.start(), p.readSnapshot); err != nil {
+			return p.explained(syntax.At(j.at, err))
+		}
+	}
+	return nil
+}
+
+func (p *Plan) readSnapshot(ctx context.Context, snapshot string) (*pb.CheckpointMetadata, error) {
+	meta, err := checkpoint.Read(ctx, p.storage, snapshot)
+	if err != nil {
+		return nil, err
+	}
+	return meta.CheckpointMetadata, nil
+}
+
+// start returns nil unless the job is that of an INSERT, and starts from a snapshot.
+func (j *Job) start() *sqljob.Start {
+	snapshot := conf.ExecutionStateRecoveryPath.In(j.Settings)
+	if j.Query || snapshot == "" {
+		return nil
+	}
+	return &sqljob.Start{Snapshot: snapshot, Sets: j.snapshotSets, Sinks: j.sinkUIDs(new(identity.UIDs))}
+}
+
+func (j *Job) sinkUIDs(uids *identity.UIDs) (all []string) {
+	for _, o := range j.planned.outputs {
+		all = append(all, uids.SinkUID(o.Table))
+	}
+	return all
+}
+
+func isSnapshotKey(key string) bool {
+	return key == conf.ExecutionStateRecoveryPath.Key || slices.Contains(conf.ExecutionStateRecoveryPath.Older, key)
 }

@@ -69,6 +69,8 @@ type Job struct {
 	text    string            // of the definitions and the script
 	source  string            // of its own statement
 	at      syntax.Pos        // of that
+
+	snapshotSets int // see sqljob.Start
 }
 
 // Spec returns what another process needs to build the job.
@@ -137,6 +139,8 @@ type planner struct {
 	storage *storage.Registry
 	store   *store                // nil in a test of a Go program
 	uses    func(name, by string) // see binder.Settings
+
+	snapshotSets int // see sqljob.Start
 
 	maintained binder.Maintained
 	isTaken    func(resource string) bool // by another materialized table; nil where facts say so

@@ -11,6 +11,7 @@ import (
 
 	"github.com/flink-go/flink-go/api/stream"
 	"github.com/flink-go/flink-go/internal/control/change"
+	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/internal/control/locations"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/engine/plan"
@@ -237,7 +238,8 @@ func (p *planner) job(b *binder.Binder, s exec.Settings, at syntax.Pos, statemen
 		name = identity.Name("insert-into_" + all[0].Table.Name)
 	}
 	j := &Job{Name: cmp.Or(p.settings["pipeline.name"], name), Index: p.jobs, Settings: forJob(p.settings),
-		Query: r != nil, result: r, target: all[0].Table, planned: jobPlan{p.askedVersion(), s, all}}
+		Query: r != nil, result: r, target: all[0].Table, planned: jobPlan{p.askedVersion(), s, all},
+		snapshotSets: p.snapshotSets}
 	j.Build = func(env *stream.Env) {
 		planned, err := j.plannedBy((*plan.Plan)(env).Settings()[change.PlannerSetting])
 		if err != nil {
@@ -262,7 +264,7 @@ func (p *planner) job(b *binder.Binder, s exec.Settings, at syntax.Pos, statemen
 
 func (p *planner) set(s *syntax.Set) error {
 	s = new(*s)
-	s.Key = locations.CurrentKey(s.Key)
+	s.Key = p.currentKey(s.Key)
 	initial, hasInitial := p.initial[s.Key]
 	switch {
 	case s.Key == "" && s.Reset:
@@ -284,9 +286,22 @@ func (p *planner) set(s *syntax.Set) error {
 		if p.setAt != nil {
 			p.setAt[s.Key] = s.Pos
 		}
+		if s.Key == conf.ExecutionStateRecoveryPath.Key {
+			p.snapshotSets++
+		}
 	}
 	_, err := p.parseSettings()
 	return syntax.At(s.Pos, err)
+}
+
+// currentKey returns the name under which a SET replaces an earlier one that has used another name of its key. The
+// older name of the snapshot's key does not replace the snapshot that the command names.
+func (p *planner) currentKey(key string) string {
+	_, isGiven := p.initial[conf.ExecutionStateRecoveryPath.Key]
+	if isSnapshotKey(key) && !isGiven {
+		return conf.ExecutionStateRecoveryPath.Key
+	}
+	return locations.CurrentKey(key)
 }
 
 // coreModule is Flink's name for the built-in functions.

@@ -117,7 +117,7 @@ func TestStatementsAreCheckedBeforeAnythingIsCreated(t *testing.T) {
 		{altered + "RENAME gone TO other", "unknown column gone"},
 		{altered + "DROP gone", "has no column gone] <nil>"},
 		{
-			"SET 'execution.state-recovery.path' = '/s';" + altered + "DROP f; INSERT INTO t (id) VALUES (1)",
+			"SET 'execution.savepoint.path' = '/s';" + altered + "DROP f; INSERT INTO t (id) VALUES (1)",
 			"drops a column of table t",
 		},
 		{
