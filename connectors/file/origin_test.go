@@ -78,7 +78,8 @@ func TestJSONFieldsThatATagEmbedsTakePartitionValuesAndTimeLayouts(t *testing.T)
 	}
 	dir := write(t, map[string]string{"country=DE/f": `{"at":"03/04/2024","paid":"05/04/2024"}`})
 	got := read(t, JSON[record](dir, TimeLayout("02/01/2006")), 1).Values()
-	if len(got) != 1 || got[0].Origin.Country != "DE" || got[0].Origin.At.Day() != 3 || got[0].Others["paid"].Day() != 5 {
+	if len(got) != 1 || got[0].Origin.Country != "DE" || got[0].Origin.At.Day() != 3 ||
+		got[0].Others["paid"].Day() != 5 {
 		t.Errorf("got %v", got)
 	}
 }

@@ -118,9 +118,7 @@ var usualTag = lazy.Regexp(`^[\pL\d_@$#.:/ -]*(,omitempty|,omitzero)*$`)
 func fieldsOf(t reflect.Type) (fields []field, usual bool) {
 	s := jsonfields.Of(t)
 	usual = s.Rest == nil && !slices.ContainsFunc(s.Lost, func(f jsonfields.Field) bool {
-		return f.IsExported() && !slices.ContainsFunc(s.Fields, func(outer jsonfields.Field) bool {
-			return outer.Key == f.Key && len(outer.Index) < len(f.Index)
-		})
+		return !usualTag().MatchString(f.Tag.Get("json"))
 	})
 	for _, seen := range s.Fields {
 		f := field{name: seen.Key, typ: seen.Type, omitEmpty: seen.Has("omitempty"), omitZero: seen.Has("omitzero")}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode"
 
 	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 )
@@ -45,12 +46,16 @@ var known sync.Map // reflect.Type to *Struct
 
 // Of describes a struct.
 func Of(t reflect.Type) *Struct {
-	if s, ok := known.Load(t); ok {
-		return s.(*Struct)
+	cached, ok := known.Load(t)
+	if ok {
+		return cached.(*Struct)
 	}
-	var w walk
-	w.add(t, nil, nil)
-	s := &Struct{Lost: w.unexported}
+	w := walk{queue: []place{{t: t}}, seen: map[reflect.Type]bool{t: true}}
+	for i := 0; i < len(w.queue); i++ {
+		w.add(w.queue[i])
+	}
+	slices.SortFunc(w.keyed, func(a, b Field) int { return slices.Compare(a.Index, b.Index) })
+	s := &Struct{Lost: w.lost}
 	for i, f := range w.keyed {
 		if prevails(w.keyed, i) {
 			s.Fields = append(s.Fields, f)
@@ -103,6 +108,13 @@ func Embeds(declared reflect.StructField) bool {
 
 func parse(declared reflect.StructField) Field {
 	name, options, _ := strings.Cut(declared.Tag.Get("json"), ",")
+	if strings.ContainsAny(name, "\\'\"`") { // Only a leading identifier of such a name counts.
+		end := strings.IndexFunc(name, func(r rune) bool { return r != '_' && !unicode.In(r, unicode.L, unicode.N) })
+		name = name[:end]
+		if strings.IndexFunc(name, unicode.IsNumber) == 0 {
+			name = ""
+		}
+	}
 	return Field{declared, cmp.Or(name, declared.Name), name != "", strings.Split(options, ",")}
 }
 
@@ -113,25 +125,33 @@ func target(t reflect.Type) reflect.Type {
 	return t
 }
 
+// walk visits structs breadth first. Like encoding/json, it looks into what a struct embeds only where it first meets
+// that struct.
 type walk struct {
-	keyed, unexported []Field
-	rests             []Field // These have no key, and the type of the values.
+	queue       []place
+	seen        map[reflect.Type]bool
+	keyed, lost []Field
+	rests       []Field // These have no key, and the type of the values.
 }
 
-// add adds the fields of a struct that is at a path, inside the enclosing ones.
-func (w *walk) add(t reflect.Type, path []int, enclosing []reflect.Type) {
-	enclosing = append(slices.Clip(enclosing), t)
-	for declared := range t.Fields() {
+type place struct {
+	t          reflect.Type
+	path       []int
+	isRepeated bool
+}
+
+func (w *walk) add(at place) {
+	for declared := range at.t.Fields() {
 		f, inner := parse(declared), target(declared.Type)
-		f.Index = slices.Concat(path, f.Index)
+		f.Index = slices.Concat(at.path, f.Index)
 		switch {
 		case f.Tag.Get("json") == "-":
+		case Embeds(declared) && at.isRepeated:
+			w.lost = append(w.lost, f)
 		case Embeds(declared):
-			if !slices.Contains(enclosing, inner) {
-				w.add(inner, f.Index, enclosing)
-			}
+			w.queue, w.seen[inner] = append(w.queue, place{inner, f.Index, w.seen[inner]}), true
 		case !f.IsExported() && (!f.Anonymous || inner.Kind() != reflect.Struct):
-			w.unexported = append(w.unexported, f)
+			w.lost = append(w.lost, f)
 		case !f.named && f.Has("embed") && restOf(inner) != nil:
 			w.rests = append(w.rests, Field{Type: restOf(inner), Index: f.Index})
 		default:

@@ -10,20 +10,25 @@ import (
 	"testing"
 )
 
-// generate returns a struct of integers, maps and such structs, whose keys often collide.
-func generate(r *rand.Rand, depth int, serial *int) reflect.Type {
-	*serial++ // Each struct is another type.
-	fields := []reflect.StructField{{Name: fmt.Sprint("Own", *serial), Type: reflect.TypeFor[int]()}}
+// generate returns a struct of integers, maps and such structs, whose keys often collide. It may repeat one that it has
+// made for the same depth.
+func generate(r *rand.Rand, depth int, made map[int][]reflect.Type) reflect.Type {
+	if len(made[depth]) > 0 && r.IntN(2) == 0 {
+		return made[depth][r.IntN(len(made[depth]))]
+	}
+	own := fmt.Sprintf("Own%d_%d", depth, len(made[depth]))
+	fields := []reflect.StructField{{Name: own, Type: reflect.TypeFor[int]()}}
 	names := []string{"A", "Ab", "AB", "C"}
 	for _, i := range r.Perm(len(names))[:r.IntN(len(names))] {
 		f := reflect.StructField{Name: names[i], Type: reflect.TypeFor[int]()}
-		tags := []string{"", "", "-", "A", "ab", "Ab,case:strict", ",embed", "C,embed", ",omitempty"}
-		switch kind := r.IntN(5); {
+		tags := []string{"", "", "-", "A", "ab", "Ab,case:strict", ",embed", "C,embed", ",omitempty", "A'b", "1'"}
+		kind := r.IntN(5)
+		switch {
 		case kind == 0:
 			f.Type, tags = reflect.TypeFor[map[string]int](), []string{"", ",embed", ",embed", "A,embed"}
 		case kind < 3 && depth > 0:
-			f.Type, f.Anonymous = generate(r, depth-1, serial), kind == 1
-			tags = []string{"", ",embed", ",embed,omitzero", "ab", "C,embed", "-"}
+			f.Type, f.Anonymous = generate(r, depth-1, made), kind == 1
+			tags = []string{"", ",embed", ",embed,omitzero", "ab", "C,embed", "-", "'c'"}
 			if r.IntN(2) == 0 {
 				f.Type = reflect.PointerTo(f.Type)
 			}
@@ -31,7 +36,9 @@ func generate(r *rand.Rand, depth int, serial *int) reflect.Type {
 		f.Tag = reflect.StructTag(fmt.Sprintf("json:%q", tags[r.IntN(len(tags))]))
 		fields = append(fields, f)
 	}
-	return reflect.StructOf(fields)
+	t := reflect.StructOf(fields)
+	made[depth] = append(made[depth], t)
+	return t
 }
 
 // fill gives each integer another value. Maps get the key "rest".
@@ -62,9 +69,9 @@ func encode(t *testing.T, v reflect.Value) string {
 }
 
 func TestFieldsAreThoseOfEncodingJSON(t *testing.T) {
-	r, serial := rand.New(rand.NewPCG(1, 2)), 0
-	for range 1000 {
-		record := reflect.New(generate(r, 2, &serial)).Elem()
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 3000 {
+		record := reflect.New(generate(r, 3, map[int][]reflect.Type{})).Elem()
 		fill(record, new(int64))
 		s := Of(record.Type())
 		var members []string
@@ -98,17 +105,16 @@ func TestFieldsAreThoseOfEncodingJSON(t *testing.T) {
 func TestLostFields(t *testing.T) {
 	type inner struct{ ID, Kept int }
 	type record struct {
-		*record
 		inner
 		ID      int
 		private int
 		Skipped int `json:"-"`
 	}
 	var lost []string
-	for _, f := range Of(reflect.TypeOf(record{record: nil, inner: inner{}, private: 1})).Lost {
+	for _, f := range Of(reflect.TypeOf(record{inner: inner{}, private: 1})).Lost {
 		lost = append(lost, fmt.Sprint(f.Name, f.Index))
 	}
-	want := []string{"private[3]", "ID[1 0]"}
+	want := []string{"private[2]", "ID[0 0]"}
 	if !slices.Equal(lost, want) {
 		t.Errorf("got %v, want %v", lost, want)
 	}

@@ -163,7 +163,8 @@ func TestFormsOfXGBoostFiles(t *testing.T) {
 	} {
 		file := fmt.Sprintf(`{"version":[3,%d,0],"learner":{"objective":{"name":"reg:squarederror"},
 			"learner_model_param":{"base_score":"[0]","num_feature":"1"},"gradient_booster":{%s}}}`, c.minor, c.booster)
-		if got := score(file, map[string][]any{"x": c.values}); !strings.Contains(got, c.want) {
+		got := score(file, map[string][]any{"x": c.values})
+		if !strings.Contains(got, c.want) {
 			t.Errorf("case %d: got %s, want %s", i, got, c.want)
 		}
 	}

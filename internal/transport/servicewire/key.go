@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/flink-go/flink-go/internal/format/jsonfields"
+	"github.com/flink-go/flink-go/internal/format/jsonmethods"
 )
 
 // Keys converts the keys of a view to their text, which is what its state and its clients go by. The text of a string
@@ -56,7 +57,7 @@ func checkKey(t reflect.Type) error {
 		}
 	}
 	lost := jsonfields.Of(t).Lost
-	if len(lost) > 0 {
+	if len(lost) > 0 && !jsonmethods.Marshals(t) {
 		return fmt.Errorf("JSON leaves out its field %s, because another has the name %q: give one of them another "+
 			"name in a json tag", lost[0].Name, lost[0].Key)
 	}
