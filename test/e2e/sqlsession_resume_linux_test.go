@@ -22,6 +22,7 @@ func TestASnapshotThatIsStillSetDoesNotStartAnotherJob(t *testing.T) {
 	}
 	const (
 		intoA, intoB = "INSERT INTO a SELECT id FROM ids", "INSERT INTO b SELECT id FROM ids"
+		firstID      = "SELECT id FROM ids /*+ OPTIONS('rows-per-second' = '10000000') */ LIMIT 1"
 		refusal      = "which is still set for an earlier INSERT, but it has not taken that snapshot"
 		remedy       = "SET 'execution.state-recovery.path' = ''"
 	)
@@ -53,6 +54,10 @@ func TestASnapshotThatIsStillSetDoesNotStartAnotherJob(t *testing.T) {
 	s.want(fmt.Sprintf("SET 'execution.savepoint.path' = '%s'", savepoints[0]), "JSON", "OK")
 	restored := []bool{stop(s.want(intoA, "JSON", "INSERT [").JobID)}
 	s.want(intoB, "JSON", refusal)
+	s.want(firstID, "JSON", "INSERT [1]")
+	const creates = "CREATE TABLE c WITH ('connector' = 'blackhole') AS SELECT id FROM ids"
+	s.want(creates, "JSON", refusal)
+	s.want("DESCRIBE c", "JSON", "unknown table c")
 	s.want(remedy, "JSON", "OK")
 	restored = append(restored, stop(s.want(intoB, "JSON", "INSERT [").JobID))
 
@@ -60,7 +65,9 @@ func TestASnapshotThatIsStillSetDoesNotStartAnotherJob(t *testing.T) {
 	const submitted = `JobID ([0-9a-f]{32})`
 	restored = append(restored, stop(shell.ask(strings.Join(append(tables, intoA), "; ")+";\r", submitted)))
 	shell.ask(intoB+";\r", refusal)
+	shell.ask(firstID+";\r", `│ +1 │`)
 	restored = append(restored, stop(shell.ask(remedy+"; "+intoB+";\r", submitted)))
+	shell.ask("RESET; "+intoB+";\r", refusal) // That brings back the snapshot of the command.
 	shell.quit("exit;\r")
 	if !slices.Equal(restored, []bool{true, false, true, false}) {
 		t.Errorf("restored: %v, want only the jobs that write a", restored)

@@ -13,31 +13,45 @@ import (
 // SnapshotPatience limits the reading of a snapshot's metadata.
 const SnapshotPatience = 10 * time.Second
 
-// Start says from which snapshot the job of an INSERT starts.
+// Start says from which snapshot a job starts.
 type Start struct {
-	Snapshot string
-	// Sets counts how often the session has set a snapshot so far. Jobs with the same count have theirs from one SET.
-	Sets  int
-	Sinks []string // the UIDs
+	Setting
+	Sinks []string // the UIDs; nil for a query
 }
 
-// Starts has the first job of a session that has started from each snapshot since that was last set.
-type Starts map[string]*Start
+// Setting is one setting of a snapshot in a session.
+type Setting struct {
+	Snapshot string
+	// Number counts the session's SETs of a snapshot, up to this one. It is 0 if the session has begun with it.
+	Number int
+}
 
-// Admit notes a job, which is nil if it has no snapshot. It refuses one that has its snapshot only because a SET for
-// another job is still in effect. Such a job would take over the other's positions in the sources, and skip rows.
+// Starts has, for each setting of a session, the sinks of the first job that has used it.
+type Starts map[Setting][]string
+
+// SpareQuery takes the snapshot out of the settings of a query if it was set for an INSERT. The query would otherwise
+// begin at that job's positions in the sources.
+func (s Starts) SpareQuery(job *Start, settings map[string]string) {
+	if job != nil && job.Sinks == nil && s[job.Setting] != nil {
+		settings[conf.ExecutionStateRecoveryPath.Key] = ""
+	}
+}
+
+// Admit notes a job, which is nil if it has no snapshot. It refuses an INSERT that has its snapshot only because a SET
+// for another job is still in effect. It would take over the other's positions in the sources, and skip rows.
 func (s Starts) Admit(
 	ctx context.Context, job *Start, read func(ctx context.Context, snapshot string) (*pb.CheckpointMetadata, error),
 ) error {
-	if job == nil {
+	if job == nil || job.Sinks == nil {
 		return nil
 	}
-	first := s[job.Snapshot]
-	if first == nil || first.Sets != job.Sets {
-		s[job.Snapshot] = job
+	first := s[job.Setting]
+	if first == nil {
+		s[job.Setting] = job.Sinks
 		return nil
 	}
-	if slices.ContainsFunc(job.Sinks, func(uid string) bool { return slices.Contains(first.Sinks, uid) }) {
+	others := slices.DeleteFunc(slices.Clone(job.Sinks), func(uid string) bool { return slices.Contains(first, uid) })
+	if len(others) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, SnapshotPatience)
@@ -46,19 +60,19 @@ func (s Starts) Admit(
 	problem := "it has not taken that snapshot, so rows would be skipped or repeated"
 	if err != nil {
 		problem = fmt.Sprintf("it is not known whether it has taken that snapshot (%v)", err)
-	} else if HasOperator(meta, job.Sinks) { // A statement set is being split.
-		return nil
+	} else if !slices.ContainsFunc(others, func(uid string) bool { return !HasOperator(meta, uid) }) {
+		return nil // A statement set is being split.
 	}
 	return fmt.Errorf("this job would start from %s, which is still set for an earlier INSERT, but %s: SET '%s' "+
 		"again, to the job's own snapshot or to '' for a new job", job.Snapshot, problem,
 		conf.ExecutionStateRecoveryPath.Key)
 }
 
-// HasOperator reports whether a snapshot has an operator with one of some UIDs.
-func HasOperator(meta *pb.CheckpointMetadata, uids []string) bool {
+// HasOperator reports whether a snapshot has an operator with a UID.
+func HasOperator(meta *pb.CheckpointMetadata, uid string) bool {
 	for _, v := range meta.GetVertices() {
 		for _, op := range v.GetOperators() {
-			if slices.Contains(uids, op.GetUid()) {
+			if op.GetUid() == uid {
 				return true
 			}
 		}

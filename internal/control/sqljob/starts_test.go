@@ -24,15 +24,17 @@ func TestASnapshotThatIsStillSetStartsOnlyItsOwnJobs(t *testing.T) {
 		refusal string
 	}{
 		{nil, ""},
-		{&Start{"of a and b", 1, []string{"a"}}, ""},
-		{&Start{"of a and b", 1, []string{"c"}}, "it has not taken that snapshot"},
-		{&Start{"of a and b", 1, []string{"c"}}, "it has not taken that snapshot"},
-		{&Start{"of a and b", 1, []string{"b"}}, ""},
-		{&Start{"of a and b", 2, []string{"c"}}, ""}, // The user has set it again.
-		{&Start{"of a and b", 2, []string{"d"}}, "it has not taken that snapshot"},
-		{&Start{"remote", 3, []string{"a"}}, ""},
-		{&Start{"remote", 3, []string{"a", "e"}}, ""},
-		{&Start{"remote", 3, []string{"b"}}, "it is not known whether it has taken that snapshot (no access)"},
+		{&Start{Setting{"of a and b", 1}, []string{"a"}}, ""},
+		{&Start{Setting{"of a and b", 1}, []string{"c"}}, "it has not taken that snapshot"},
+		{&Start{Setting{"of a and b", 1}, []string{"c"}}, "it has not taken that snapshot"},
+		{&Start{Setting{"of a and b", 1}, []string{"b"}}, ""},
+		{&Start{Setting{"of a and b", 1}, []string{"a", "c"}}, "it has not taken that snapshot"},
+		{&Start{Setting{"of a and b", 2}, []string{"c"}}, ""}, // The user has set it again.
+		{&Start{Setting{"of a and b", 2}, []string{"d"}}, "it has not taken that snapshot"},
+		{&Start{Setting{"of a and b", 1}, []string{"c"}}, "it has not taken that snapshot"},
+		{&Start{Setting{"remote", 3}, []string{"a"}}, ""},
+		{&Start{Setting{"remote", 3}, []string{"a"}}, ""},
+		{&Start{Setting{"remote", 3}, []string{"b"}}, "it is not known whether it has taken that snapshot (no access)"},
 	} {
 		err := starts.Admit(t.Context(), step.job, read)
 		if (err == nil) != (step.refusal == "") || !strings.Contains(fmt.Sprint(err), step.refusal) {

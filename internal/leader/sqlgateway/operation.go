@@ -210,9 +210,6 @@ func (o *Operation) start(statement Statement) (rows []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := o.s.starts.Admit(o.ctx, a.Start, g.cfg.ReadSnapshot); err != nil {
-		return nil, mistake(err)
-	}
 	o.result = Result{Columns: a.Columns, HasContent: true, Query: o.inline != nil || a.Job != nil && a.Columns != nil}
 	o.result.Updating, o.result.Client = a.Updating, a.Client
 	o.warn(append(o.s.unreported, a.Warnings()...))
@@ -339,6 +336,12 @@ func (o *Operation) plan(statement Statement) (a *sqljob.Answer, err error) {
 	}
 	if a, err = g.describing(o.ctx, q, true, ask); err != nil {
 		return nil, asMistake(err)
+	}
+	if a.Job != nil && !q.ReadOnly && !statement.OnlyDefine { // A refused statement must define nothing.
+		s.starts.SpareQuery(a.Start, a.JobSettings)
+		if err := s.starts.Admit(o.ctx, a.Start, g.cfg.ReadSnapshot); err != nil {
+			a.Error = err.Error()
+		}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"github.com/flink-go/flink-go/conf"
 	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/sql/results"
@@ -48,6 +49,9 @@ func answer(q sqljob.Question) (a sqljob.Answer, j *Job, p *Plan) {
 	}
 	if err == nil && !q.Check {
 		j, err = p.describeAction(&a, q.Run)
+	}
+	if conf.ExecutionStateRecoveryPath.In(q.Overrides) != "" { // The statement has named its own snapshot.
+		a.Start = nil
 	}
 	if err != nil {
 		explained := p.explained(err)

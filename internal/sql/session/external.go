@@ -122,7 +122,11 @@ func (p *planner) planChanges(actions, changes int) {
 }
 
 // checkRestore refuses a job that restores its state after the script has dropped one of its targets.
+// A shipped script may be of a release that has accepted it, and its job must stay able to restart.
 func (p *planner) checkRestore(all []physical.Output) error {
+	if p.shipped {
+		return nil
+	}
 	for _, v := range p.visitor.planned {
 		writes := func(o physical.Output) bool {
 			_, database, _ := connect.SplitDatabase(o.Table.Database)

@@ -33,6 +33,7 @@ type Plan struct {
 	statements          []syntax.Statement // of source
 	defined             []string           // the statements that later scripts of the session need
 	replayed            int                // how many of them were definitions already
+	replayedSets        int                // how many of those have set a snapshot
 	definedFacts        map[string]string  // that these have looked up
 	warn                func(at syntax.Pos, text string)
 	silent              bool // nobody gets the warnings, so nothing is looked up for them
@@ -44,7 +45,6 @@ type Plan struct {
 	cluster   func() (*catalog.Catalog, error)
 	stored    []*syntax.Source // of the definitions that were read from that
 	changes   int              // how many statements have changed it
-	shipped   bool             // a client has planned the script before, and has made those changes
 	inProject bool
 	exports   bool            // the definitions must neither run a job nor look anything up
 	replaced  catalog.Catalog // has the running tables of a project, which cluster lacks
@@ -200,7 +200,7 @@ func (p *Plan) replay() error {
 			}
 		}
 	}
-	p.actions, p.jobs, p.replayed = nil, 0, len(p.defined)
+	p.actions, p.jobs, p.replayed, p.replayedSets = nil, 0, len(p.defined), p.snapshotSets
 	return err
 }
 

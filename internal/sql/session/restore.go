@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -17,14 +18,23 @@ import (
 )
 
 // CheckSnapshots refuses a script whose jobs would share one job's snapshot, or ignore the one that the command names.
-// It is for a client that is about to run the whole script. A worker must not call it, because its job may be older
-// than these rules.
+// Queries lose the snapshots of INSERTs. It is for a client that is about to run the whole script. A worker must not
+// call it, because its job may be older than these rules.
 func (p *Plan) CheckSnapshots(ctx context.Context, isEmbedded bool) error {
 	var inserts []*Job
+	starts := sqljob.Starts{}
 	for _, j := range p.Jobs() {
-		if !j.Query {
-			inserts = append(inserts, j)
+		if j.Query {
+			continue
 		}
+		inserts = append(inserts, j)
+		start := j.start()
+		if start != nil {
+			starts[start.Setting] = start.Sinks
+		}
+	}
+	for _, j := range p.Jobs() {
+		starts.SpareQuery(j.start(), j.Settings)
 	}
 	given := p.snapshotIn(p.initial)
 	if given != "" && len(inserts) > 0 && len(p.startingFrom(given, inserts)) == 0 {
@@ -94,7 +104,7 @@ func (p *Plan) checkShared(ctx context.Context, snapshot string, jobs []*Job) er
 	}
 	var uids identity.UIDs // It numbers the sinks of one table, as for a statement set.
 	for _, j := range jobs {
-		if !sqljob.HasOperator(meta, j.sinkUIDs(&uids)) {
+		if !slices.ContainsFunc(j.sinkUIDs(&uids), func(uid string) bool { return sqljob.HasOperator(meta, uid) }) {
 			return syntax.Errorf(j.at, "%d jobs would start from %s, but not all of them have taken it, so rows "+
 				"would be skipped or repeated: %s", len(jobs), snapshot, remedy)
 		}
@@ -104,7 +114,10 @@ func (p *Plan) checkShared(ctx context.Context, snapshot string, jobs []*Job) er
 
 // Admit is the check of snapshots for a session that gets its statements one by one; see sqljob.Starts.
 func (p *Plan) Admit(ctx context.Context, earlier sqljob.Starts) error {
+	// After RESET SESSION, the SETs are counted anew.
+	maps.DeleteFunc(earlier, func(s sqljob.Setting, _ []string) bool { return s.Number > p.replayedSets })
 	for _, j := range p.Jobs() {
+		earlier.SpareQuery(j.start(), j.Settings)
 		if err := earlier.Admit(ctx, j.start(), p.readSnapshot); err != nil {
 			return p.explained(syntax.At(j.at, err))
 		}
@@ -120,13 +133,16 @@ func (p *Plan) readSnapshot(ctx context.Context, snapshot string) (*pb.Checkpoin
 	return meta.CheckpointMetadata, nil
 }
 
-// start returns nil unless the job is that of an INSERT, and starts from a snapshot.
+// start returns nil unless the job starts from a snapshot.
 func (j *Job) start() *sqljob.Start {
-	snapshot := conf.ExecutionStateRecoveryPath.In(j.Settings)
-	if j.Query || snapshot == "" {
+	start := &sqljob.Start{Snapshot: conf.ExecutionStateRecoveryPath.In(j.Settings), Number: j.snapshotSet}
+	if start.Snapshot == "" {
 		return nil
 	}
-	return &sqljob.Start{Snapshot: snapshot, Sets: j.snapshotSets, Sinks: j.sinkUIDs(new(identity.UIDs))}
+	if !j.Query {
+		start.Sinks = j.sinkUIDs(new(identity.UIDs))
+	}
+	return start
 }
 
 func (j *Job) sinkUIDs(uids *identity.UIDs) (all []string) {

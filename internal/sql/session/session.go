@@ -70,7 +70,7 @@ type Job struct {
 	source  string            // of its own statement
 	at      syntax.Pos        // of that
 
-	snapshotSets int // see sqljob.Start
+	snapshotSet int // see sqljob.Setting.Number
 }
 
 // Spec returns what another process needs to build the job.
@@ -140,7 +140,9 @@ type planner struct {
 	store   *store                // nil in a test of a Go program
 	uses    func(name, by string) // see binder.Settings
 
-	snapshotSets int // see sqljob.Start
+	shipped bool // a client has planned the script before, and has made its changes
+	// snapshotSets counts the SETs of a snapshot. snapshotSet is the number of the one in effect, or else 0.
+	snapshotSets, snapshotSet int
 
 	maintained binder.Maintained
 	isTaken    func(resource string) bool // by another materialized table; nil where facts say so

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/flink-go/flink-go/api/stream"
-	"github.com/flink-go/flink-go/internal/control/change"
 	"github.com/flink-go/flink-go/conf"
+	"github.com/flink-go/flink-go/internal/control/change"
 	"github.com/flink-go/flink-go/internal/control/locations"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/engine/plan"
@@ -239,7 +239,7 @@ func (p *planner) job(b *binder.Binder, s exec.Settings, at syntax.Pos, statemen
 	}
 	j := &Job{Name: cmp.Or(p.settings["pipeline.name"], name), Index: p.jobs, Settings: forJob(p.settings),
 		Query: r != nil, result: r, target: all[0].Table, planned: jobPlan{p.askedVersion(), s, all},
-		snapshotSets: p.snapshotSets}
+		snapshotSet: p.snapshotSet}
 	j.Build = func(env *stream.Env) {
 		planned, err := j.plannedBy((*plan.Plan)(env).Settings()[change.PlannerSetting])
 		if err != nil {
@@ -264,7 +264,10 @@ func (p *planner) job(b *binder.Binder, s exec.Settings, at syntax.Pos, statemen
 
 func (p *planner) set(s *syntax.Set) error {
 	s = new(*s)
-	s.Key = p.currentKey(s.Key)
+	s.Key = locations.CurrentKey(s.Key)
+	if isSnapshotKey(s.Key) { // The latest SET counts, whichever name it has used.
+		s.Key = conf.ExecutionStateRecoveryPath.Key
+	}
 	initial, hasInitial := p.initial[s.Key]
 	switch {
 	case s.Key == "" && s.Reset:
@@ -288,20 +291,14 @@ func (p *planner) set(s *syntax.Set) error {
 		}
 		if s.Key == conf.ExecutionStateRecoveryPath.Key {
 			p.snapshotSets++
+			p.snapshotSet = p.snapshotSets
 		}
+	}
+	if s.Reset && (s.Key == "" || s.Key == conf.ExecutionStateRecoveryPath.Key) {
+		p.snapshotSet = 0
 	}
 	_, err := p.parseSettings()
 	return syntax.At(s.Pos, err)
-}
-
-// currentKey returns the name under which a SET replaces an earlier one that has used another name of its key. The
-// older name of the snapshot's key does not replace the snapshot that the command names.
-func (p *planner) currentKey(key string) string {
-	_, isGiven := p.initial[conf.ExecutionStateRecoveryPath.Key]
-	if isSnapshotKey(key) && !isGiven {
-		return conf.ExecutionStateRecoveryPath.Key
-	}
-	return locations.CurrentKey(key)
 }
 
 // coreModule is Flink's name for the built-in functions.
