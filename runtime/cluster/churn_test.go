@@ -137,6 +137,7 @@ func (x *churn) run(n int) {
 	if job := must(x.client.Job(ctx, id))(t); job.State != end {
 		t.Fatalf("job %d is %s, want %s", n, job.State, end)
 	}
+	must(x.client.Checkpoints(ctx, id))(t)
 	must(x.client.JobsOverview(ctx))(t)
 }
 
@@ -148,8 +149,10 @@ func (x *churn) running(id core.JobID) bool {
 	return job.StatusCounts["RUNNING"] == len(job.Vertices)
 }
 
-// cached matches functions whose objects the runtime or a library keeps for reuse.
-var cached = regexp.MustCompile(`^runtime\.(acquireSudog|newproc1)$|\.initOnce$`)
+// cached matches functions whose objects the runtime or a library keeps for reuse. encoding/json fills its cache
+// at the first use of a type, which on a rare path may come after the first count.
+var cached = regexp.MustCompile(
+	`^runtime\.(acquireSudog|newproc1)$|\.initOnce$|^encoding/json/v2\.(lookupArshaler|makeStructFields)$`)
 
 // liveObjects counts the objects on the heap by the innermost function of this module that allocated them.
 func liveObjects() map[string]int64 {
