@@ -65,12 +65,16 @@ type Hold struct {
 	After int64 `json:"after"` // its last barrier
 	Tick  Tick  `json:"tick"`
 	Stamp Stamp `json:"stamp"`
+	// Lasts says that the reader goes on waiting after a barrier, until it is told the outcome of that checkpoint.
+	Lasts bool `json:"lasts,omitempty"`
 }
 
 // Completed precedes the notification of a complete checkpoint.
 type Completed struct {
 	Mark   Mark `json:"mark"`
 	Period Tick `json:"period"`
+	// KeepsHold says that this checkpoint had begun before the task's Hold was known, and that another will serve that.
+	KeepsHold bool `json:"keepsHold,omitempty"`
 }
 
 // Encode returns the payload of an operator event.

@@ -79,6 +79,7 @@ type table struct {
 	reconciles      int // checkpoints
 	downUntil       time.Time
 	logLag          time.Duration // from a commit until its sources get the transaction
+	barrierDelay    time.Duration // from the trigger of a checkpoint until the sources have its barrier
 	awaited         bool          // a reader asks for checkpoints as long as it has none to read
 
 	// These outlast an attempt.
@@ -222,7 +223,8 @@ func (t *table) trigger() {
 	t.checkpoint, t.greeted = t.checkpoint+1, false
 	p := &pending{t.checkpoint, t.pacer.Begin(t.w.now, t.checkpoint), t.w.now, map[epoch.Task]snapshot{}}
 	for _, s := range t.sources {
-		s.down.send(func() { p.acks[s.task] = s.barrier(p.id) })
+		s.barrierAt = t.w.now.Add(t.barrierDelay)
+		s.down.send(func() { s.awaited = p })
 	}
 	t.pending = p
 	t.plan()
@@ -282,6 +284,9 @@ type source struct {
 	up, down link
 	rows     map[key]row
 
+	awaited   *pending // its barrier is on the way
+	barrierAt time.Time
+
 	relation
 	position int
 	boundary epoch.Boundary
@@ -321,7 +326,7 @@ func (s *source) tell(m epoch.Message) { s.up.send(func() { s.table.handle(s.tas
 func (s *source) obey(m epoch.Message) {
 	switch {
 	case m.Completed != nil:
-		s.boundary.Completed = *m.Completed
+		s.boundary.Complete(*m.Completed)
 	case m.Demand:
 		s.publisher.handle(epoch.Task{}, m)
 	default:
@@ -348,6 +353,10 @@ func (s *source) stamp() epoch.Stamp {
 func (s *source) run() {
 	w := s.table.w
 	s.down.run(w)
+	if s.awaited != nil && !w.now.Before(s.barrierAt) {
+		s.awaited.acks[s.task] = s.barrier(s.awaited.id)
+		s.awaited = nil
+	}
 	s.up.run(w)
 	if s.publisher == nil {
 		s.readLog(w)

@@ -56,8 +56,11 @@ type Pacer struct {
 	awaitsLags time.Duration // how long the logs wait for an input that has yet to reach them, or 0
 	waited     time.Duration // the logs, for the latest checkpoint
 	stretch    Tick          // the period that gives the inputs enough time for that
+	awaited    int64         // the latest mark on offer of the input for which the logs wait, or 0
+	missed     int64         // the same, when they last gave up
 
 	checkpoint int64 // the latest that has begun
+	completed  int64
 	began      time.Time
 	led        bool // a step or a hold has caused it
 	ledByLog   bool
@@ -86,7 +89,7 @@ func (p *Pacer) Handle(now time.Time, from Task, m *Message) {
 		p.subscribers[from], p.unanswered = m.Status, false
 	case m.Hold != nil:
 		p.lastHeldAt = now
-		if m.Hold.After < p.checkpoint { // A barrier is on its way.
+		if m.Hold.After < p.completed || m.Hold.After < p.checkpoint && !m.Hold.Lasts { // A barrier has ended it.
 			return
 		}
 		if len(p.holds) == 0 {
@@ -265,7 +268,7 @@ func lockstepPatience(tick Tick) time.Duration { return lockstepSpan(tick).durat
 func (p *Pacer) joinLogs(inputs []input) *step {
 	var logs [][]Mark
 	upTo := Tick(math.MaxInt64)
-	inputs, p.awaitsLags = whole(inputs), 0
+	inputs, p.awaitsLags, p.awaited = whole(inputs), 0, 0
 	for _, h := range p.holds {
 		if logs = append(logs, []Mark{{Stamp: h.Stamp}}); p.inLockstep(h.Tick) {
 			upTo = min(upTo, h.Tick)
@@ -273,6 +276,7 @@ func (p *Pacer) joinLogs(inputs []input) *step {
 		for _, in := range inputs {
 			if wait := p.lockstepWait(h.Tick, &in); wait > 0 || h.Stamp.Ahead(in.marks[len(in.marks)-1].Stamp) {
 				p.awaitsLags = max(p.awaitsLags, wait, lagPatience(p.period()))
+				p.awaited = in.marks[len(in.marks)-1].Checkpoint
 			}
 		}
 	}
@@ -324,7 +328,7 @@ func (p *Pacer) NotBefore() time.Time {
 		return p.step.began.Add(patience)
 	case !p.whole && len(p.holds) > 0: // The other inputs have yet to reach the held log.
 		return p.scheduled()
-	case p.awaitsHold(): // A barrier that is on its way would end the next hold at once.
+	case p.awaitsHold(): // Checkpoints before the next hold are torn, and would only delay the one that it leads.
 		return p.began.Add(p.slack())
 	}
 	return time.Time{}
@@ -406,21 +410,34 @@ func (p *Pacer) ownTick(now time.Time) Tick {
 // from Begin, or 0 if the checkpoint is older than the Pacer.
 func (p *Pacer) Complete(checkpoint int64, tick Tick, took time.Duration, parts map[Task]Part) (out []Delivery) {
 	all := Combine(slices.Collect(maps.Values(parts)))
-	done := &Completed{Mark: Mark{checkpoint, cmp.Or(tick, tickAt(p.now)), all.Stamp, all.Torn}}
-	p.whole, p.took, p.logs = !all.Torn, [...]time.Duration{p.took[1], took}, 0
-	for _, t := range slices.SortedFunc(maps.Keys(parts), Task.compare) {
-		if parts[t].ReadsLog {
+	p.completed, p.whole, p.took, p.logs = checkpoint, !all.Torn, [...]time.Duration{p.took[1], took}, 0
+	for _, part := range parts {
+		if part.ReadsLog {
 			p.logs++
-		}
-		if parts[t].ReadsLog || parts[t].Publishes {
-			out = append(out, Delivery{t, Message{Completed: done}})
 		}
 	}
 	if p.whole {
 		p.stretch = min(p.stretch, periodAbove(3*p.waited))
+		maps.DeleteFunc(p.holds, func(_ Task, h *Hold) bool { return h.After < checkpoint })
 	} else if p.ledByLog {
-		p.stretch = min(periodAbove(2*p.period().duration()), maxStretch)
+		p.stretchAfterMiss()
 	}
-	done.Period = p.period()
+	mark := Mark{checkpoint, cmp.Or(tick, tickAt(p.now)), all.Stamp, all.Torn}
+	for _, t := range slices.SortedFunc(maps.Keys(parts), Task.compare) {
+		if parts[t].ReadsLog || parts[t].Publishes {
+			done := &Completed{Mark: mark, Period: p.period(), KeepsHold: p.holds[t] != nil}
+			out = append(out, Delivery{t, Message{Completed: done}})
+		}
+	}
 	return out
+}
+
+// stretchAfterMiss gives the inputs more time, because they have not met the logs. Each further miss then costs a whole
+// period, so only an input that is late but goes on gets a long one. One that is down or has passed the logs does not.
+func (p *Pacer) stretchAfterMiss() {
+	limit := max(p.stretch, lockstepPeriod)
+	if p.awaited != 0 && p.awaited != p.missed {
+		limit = maxStretch
+	}
+	p.stretch, p.missed = min(periodAbove(2*p.period().duration()), limit), p.awaited
 }

@@ -34,7 +34,7 @@ func JoinEpochs(rt *function.RuntimeContext, stamp func() epoch.Stamp) *Epochs {
 	port.Report(func() epoch.Part { return epoch.Part{Stamp: stamp(), ReadsLog: true} })
 	port.Listen(func(m *epoch.Message) {
 		if m.Completed != nil {
-			rt.Run(func() { e.boundary.Completed = *m.Completed })
+			rt.Run(func() { e.boundary.Complete(*m.Completed) })
 		}
 	})
 	return e
