@@ -35,8 +35,12 @@ func KeysOf(t reflect.Type) (*Keys, error) {
 }
 
 func checkKey(t reflect.Type) error {
-	zero := reflect.Zero(t)
+	zero, embedded := reflect.Zero(t), embeddedMarshaler(t)
 	switch {
+	case embedded != nil && t.NumField() > 1:
+		return fmt.Errorf("it embeds %s, whose text would stand for the whole key: give that field a name", embedded)
+	case embedded != nil:
+		return checkKey(embedded)
 	case t == reflect.TypeFor[time.Time]():
 		return errors.New("a time has another text in each zone, so use its UnixMilli")
 	case isText(t) && !implements[encoding.TextUnmarshaler](t):
@@ -60,6 +64,22 @@ func checkKey(t reflect.Type) error {
 	if len(lost) > 0 && !jsonmethods.Marshals(t) {
 		return fmt.Errorf("JSON leaves out its field %s, because another has the name %q: give one of them another "+
 			"name in a json tag", lost[0].Name, lost[0].Key)
+	}
+	return nil
+}
+
+// embeddedMarshaler returns the type of an embedded field whose method Go may promote to write a whole struct, or nil.
+// Reflection does not tell whether the struct has replaced that method with its own.
+func embeddedMarshaler(t reflect.Type) reflect.Type {
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
+	for f := range t.Fields() {
+		for _, marshals := range []func(reflect.Type) bool{jsonmethods.Marshals, jsonmethods.MarshalsText} {
+			if f.Anonymous && marshals(t) && marshals(pointee(f.Type)) {
+				return f.Type
+			}
+		}
 	}
 	return nil
 }

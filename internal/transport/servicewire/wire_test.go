@@ -109,6 +109,32 @@ func TestAKeyWithAHiddenFieldIsRefused(t *testing.T) {
 	}
 }
 
+// Shop writes its own JSON.
+type Shop struct{ ID int }
+
+func (s Shop) MarshalJSON() ([]byte, error) { return fmt.Append(nil, s.ID), nil }
+
+func TestAKeyThatAnEmbeddedFieldWouldWriteIsRefused(t *testing.T) {
+	type visit struct {
+		netip.Addr
+		User string
+	}
+	type day struct{ time.Time }
+	type sale struct {
+		Shop
+		Item string
+	}
+	for key, want := range map[any]string{
+		visit{}: "it embeds netip.Addr", sale{}: "it embeds servicewire.Shop", day{}: "another text in each zone",
+		[1]visit{}: "it embeds netip.Addr", struct{ Last sale }{}: "field Last: it embeds",
+		struct{ netip.Addr }{}: "<nil>", struct{ From, To netip.Addr }{}: "<nil>",
+	} {
+		if _, err := KeysOf(reflect.TypeOf(key)); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%T: got %v, want %s", key, err, want)
+		}
+	}
+}
+
 func TestEachKeyHasOneText(t *testing.T) {
 	type pair struct {
 		A string
