@@ -60,7 +60,7 @@ func (s Starts) Admit(
 	problem := "it has not taken that snapshot, so rows would be skipped or repeated"
 	if err != nil {
 		problem = fmt.Sprintf("it is not known whether it has taken that snapshot (%v)", err)
-	} else if !slices.ContainsFunc(others, func(uid string) bool { return !HasOperator(meta, uid) }) {
+	} else if HasOperators(meta, others) {
 		return nil // A statement set is being split.
 	}
 	return fmt.Errorf("this job would start from %s, which is still set for an earlier INSERT, but %s: SET '%s' "+
@@ -68,14 +68,13 @@ func (s Starts) Admit(
 		conf.ExecutionStateRecoveryPath.Key)
 }
 
-// HasOperator reports whether a snapshot has an operator with a UID.
-func HasOperator(meta *pb.CheckpointMetadata, uid string) bool {
+// HasOperators reports whether a snapshot has an operator for each UID.
+func HasOperators(meta *pb.CheckpointMetadata, uids []string) bool {
+	has := map[string]bool{}
 	for _, v := range meta.GetVertices() {
 		for _, op := range v.GetOperators() {
-			if op.GetUid() == uid {
-				return true
-			}
+			has[op.GetUid()] = true
 		}
 	}
-	return false
+	return !slices.ContainsFunc(uids, func(uid string) bool { return !has[uid] })
 }

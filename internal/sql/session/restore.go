@@ -90,8 +90,8 @@ func (p *Plan) startingFrom(snapshot string, jobs []*Job) []*Job {
 	return slices.DeleteFunc(slices.Clone(jobs), func(j *Job) bool { return p.snapshotIn(j.Settings) != snapshot })
 }
 
-// checkShared lets several jobs start from a snapshot only if each continues one of its sinks, as when a statement set
-// is split. Any other job would take over the positions of the sources, and skip or repeat rows.
+// checkShared lets several jobs start from a snapshot only if it has all their sinks, as when a statement set is split.
+// Any other sink would take over the positions of the sources, and skip or repeat rows.
 func (p *Plan) checkShared(ctx context.Context, snapshot string, jobs []*Job) error {
 	ctx, cancel := context.WithTimeout(ctx, sqljob.SnapshotPatience)
 	defer cancel()
@@ -104,7 +104,7 @@ func (p *Plan) checkShared(ctx context.Context, snapshot string, jobs []*Job) er
 	}
 	var uids identity.UIDs // It numbers the sinks of one table, as for a statement set.
 	for _, j := range jobs {
-		if !slices.ContainsFunc(j.sinkUIDs(&uids), func(uid string) bool { return sqljob.HasOperator(meta, uid) }) {
+		if !sqljob.HasOperators(meta, j.sinkUIDs(&uids)) {
 			return syntax.Errorf(j.at, "%d jobs would start from %s, but not all of them have taken it, so rows "+
 				"would be skipped or repeated: %s", len(jobs), snapshot, remedy)
 		}
