@@ -52,6 +52,7 @@ func TestASnapshotThatIsStillSetDoesNotStartAnotherJob(t *testing.T) {
 	}
 
 	s.want(fmt.Sprintf("SET 'execution.savepoint.path' = '%s'", savepoints[0]), "JSON", "OK")
+	s.want(firstID, "JSON", "INSERT [1]")
 	restored := []bool{stop(s.want(intoA, "JSON", "INSERT [").JobID)}
 	s.want(intoB, "JSON", refusal)
 	s.want(firstID, "JSON", "INSERT [1]")
@@ -63,7 +64,8 @@ func TestASnapshotThatIsStillSetDoesNotStartAnotherJob(t *testing.T) {
 
 	shell := startShell(t, c.dir, "-m", c.rest, "-s", savepoints[0])
 	const submitted = `JobID ([0-9a-f]{32})`
-	restored = append(restored, stop(shell.ask(strings.Join(append(tables, intoA), "; ")+";\r", submitted)))
+	shell.ask(strings.Join(append(tables, firstID), "; ")+";\r", `│ +1 │`)
+	restored = append(restored, stop(shell.ask(intoA+";\r", submitted)))
 	shell.ask(intoB+";\r", refusal)
 	shell.ask(firstID+";\r", `│ +1 │`)
 	restored = append(restored, stop(shell.ask(remedy+"; "+intoB+";\r", submitted)))

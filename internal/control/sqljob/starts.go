@@ -16,7 +16,8 @@ const SnapshotPatience = 10 * time.Second
 // Start says from which snapshot a job starts.
 type Start struct {
 	Setting
-	Sinks []string // the UIDs; nil for a query
+	Sinks   []string // the UIDs
+	IsQuery bool
 }
 
 // Setting is one setting of a snapshot in a session.
@@ -29,20 +30,22 @@ type Setting struct {
 // Starts has, for each setting of a session, the sinks of the first job that has used it.
 type Starts map[Setting][]string
 
-// SpareQuery takes the snapshot out of the settings of a query if it was set for an INSERT. The query would otherwise
-// begin at that job's positions in the sources.
-func (s Starts) SpareQuery(job *Start, settings map[string]string) {
-	if job != nil && job.Sinks == nil && s[job.Setting] != nil {
-		settings[conf.ExecutionStateRecoveryPath.Key] = ""
-	}
-}
+// ReadSnapshot returns the metadata of a snapshot.
+type ReadSnapshot func(ctx context.Context, snapshot string) (*pb.CheckpointMetadata, error)
 
 // Admit notes a job, which is nil if it has no snapshot. It refuses an INSERT that has its snapshot only because a SET
-// for another job is still in effect. It would take over the other's positions in the sources, and skip rows.
-func (s Starts) Admit(
-	ctx context.Context, job *Start, read func(ctx context.Context, snapshot string) (*pb.CheckpointMetadata, error),
-) error {
-	if job == nil || job.Sinks == nil {
+// for another job is still in effect. It would take over the other's positions in the sources, and skip rows. A query
+// loses such a snapshot from its settings, also if that job is yet to come.
+func (s Starts) Admit(ctx context.Context, job *Start, settings map[string]string, read ReadSnapshot) error {
+	if job == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, SnapshotPatience)
+	defer cancel()
+	if job.IsQuery {
+		if s[job.Setting] != nil || isOfAnotherJob(ctx, job, read) {
+			settings[conf.ExecutionStateRecoveryPath.Key] = ""
+		}
 		return nil
 	}
 	first := s[job.Setting]
@@ -54,8 +57,6 @@ func (s Starts) Admit(
 	if len(others) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, SnapshotPatience)
-	defer cancel()
 	meta, err := read(ctx, job.Snapshot)
 	problem := "it has not taken that snapshot, so rows would be skipped or repeated"
 	if err != nil {
@@ -66,6 +67,12 @@ func (s Starts) Admit(
 	return fmt.Errorf("this job would start from %s, which is still set for an earlier INSERT, but %s: SET '%s' "+
 		"again, to the job's own snapshot or to '' for a new job", job.Snapshot, problem,
 		conf.ExecutionStateRecoveryPath.Key)
+}
+
+// isOfAnotherJob reports whether a job's snapshot can be read here, and lacks its sinks.
+func isOfAnotherJob(ctx context.Context, job *Start, read ReadSnapshot) bool {
+	meta, err := read(ctx, job.Snapshot)
+	return err == nil && !HasOperators(meta, job.Sinks)
 }
 
 // HasOperators reports whether a snapshot has an operator for each UID.

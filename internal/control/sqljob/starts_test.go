@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/flink-go/flink-go/conf"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
@@ -24,21 +25,40 @@ func TestASnapshotThatIsStillSetStartsOnlyItsOwnJobs(t *testing.T) {
 		refusal string
 	}{
 		{nil, ""},
-		{&Start{Setting{"of a and b", 1}, []string{"a"}}, ""},
-		{&Start{Setting{"of a and b", 1}, []string{"c"}}, "it has not taken that snapshot"},
-		{&Start{Setting{"of a and b", 1}, []string{"c"}}, "it has not taken that snapshot"},
-		{&Start{Setting{"of a and b", 1}, []string{"b"}}, ""},
-		{&Start{Setting{"of a and b", 1}, []string{"a", "c"}}, "it has not taken that snapshot"},
-		{&Start{Setting{"of a and b", 2}, []string{"c"}}, ""}, // The user has set it again.
-		{&Start{Setting{"of a and b", 2}, []string{"d"}}, "it has not taken that snapshot"},
-		{&Start{Setting{"of a and b", 1}, []string{"c"}}, "it has not taken that snapshot"},
-		{&Start{Setting{"remote", 3}, []string{"a"}}, ""},
-		{&Start{Setting{"remote", 3}, []string{"a"}}, ""},
-		{&Start{Setting{"remote", 3}, []string{"b"}}, "it is not known whether it has taken that snapshot (no access)"},
+		{&Start{Setting{"of a and b", 1}, []string{"a"}, false}, ""},
+		{&Start{Setting{"of a and b", 1}, []string{"c"}, false}, "it has not taken that snapshot"},
+		{&Start{Setting{"of a and b", 1}, []string{"c"}, false}, "it has not taken that snapshot"},
+		{&Start{Setting{"of a and b", 1}, []string{"b"}, false}, ""},
+		{&Start{Setting{"of a and b", 1}, []string{"a", "c"}, false}, "it has not taken that snapshot"},
+		{&Start{Setting{"of a and b", 2}, []string{"c"}, false}, ""}, // The user has set it again.
+		{&Start{Setting{"of a and b", 2}, []string{"d"}, false}, "it has not taken that snapshot"},
+		{&Start{Setting{"of a and b", 1}, []string{"c"}, false}, "it has not taken that snapshot"},
+		{&Start{Setting{"remote", 3}, []string{"a"}, false}, ""},
+		{&Start{Setting{"remote", 3}, []string{"a"}, false}, ""},
+		{&Start{Setting{"remote", 3}, []string{"b"}, false}, "not known whether it has taken that snapshot (no access)"},
 	} {
-		err := starts.Admit(t.Context(), step.job, read)
+		err := starts.Admit(t.Context(), step.job, nil, read)
 		if (err == nil) != (step.refusal == "") || !strings.Contains(fmt.Sprint(err), step.refusal) {
 			t.Errorf("step %d: got %v, want %q", i, err, step.refusal)
+		}
+	}
+}
+
+func TestAQueryKeepsOnlyTheSnapshotOfAQuery(t *testing.T) {
+	read := func(_ context.Context, sink string) (*pb.CheckpointMetadata, error) {
+		if sink == "remote" {
+			return nil, errors.New("no access")
+		}
+		return &pb.CheckpointMetadata{Vertices: []*pb.VertexSnapshot{{Operators: []*pb.OperatorRef{{Uid: sink}}}}}, nil
+	}
+	starts := Starts{{"remote", 2}: {"a"}}
+	for setting, want := range map[Setting]string{
+		{"result", 1}: "result", {"a", 1}: "", {"remote", 1}: "remote", {"remote", 2}: "",
+	} {
+		settings := map[string]string{conf.ExecutionStateRecoveryPath.Key: setting.Snapshot}
+		err := starts.Admit(t.Context(), &Start{setting, []string{"result"}, true}, settings, read)
+		if got := conf.ExecutionStateRecoveryPath.In(settings); err != nil || got != want {
+			t.Errorf("%v: the query starts from %q, want %q: %v", setting, got, want, err)
 		}
 	}
 }

@@ -338,8 +338,7 @@ func (o *Operation) plan(statement Statement) (a *sqljob.Answer, err error) {
 		return nil, asMistake(err)
 	}
 	if a.Job != nil && !q.ReadOnly && !statement.OnlyDefine { // A refused statement must define nothing.
-		s.starts.SpareQuery(a.Start, a.JobSettings)
-		if err := s.starts.Admit(o.ctx, a.Start, g.cfg.ReadSnapshot); err != nil {
+		if err := s.starts.Admit(o.ctx, a.Start, a.JobSettings, g.cfg.ReadSnapshot); err != nil {
 			a.Error = err.Error()
 		}
 	}

@@ -22,19 +22,16 @@ import (
 // call it, because its job may be older than these rules.
 func (p *Plan) CheckSnapshots(ctx context.Context, isEmbedded bool) error {
 	var inserts []*Job
-	starts := sqljob.Starts{}
+	ofInserts := map[sqljob.Setting]bool{}
 	for _, j := range p.Jobs() {
-		if j.Query {
-			continue
-		}
-		inserts = append(inserts, j)
-		start := j.start()
-		if start != nil {
-			starts[start.Setting] = start.Sinks
+		if !j.Query {
+			inserts, ofInserts[j.snapshotSetting()] = append(inserts, j), true
 		}
 	}
 	for _, j := range p.Jobs() {
-		starts.SpareQuery(j.start(), j.Settings)
+		if j.Query && j.start() != nil && ofInserts[j.snapshotSetting()] {
+			j.Settings[conf.ExecutionStateRecoveryPath.Key] = ""
+		}
 	}
 	given := p.snapshotIn(p.initial)
 	if given != "" && len(inserts) > 0 && len(p.startingFrom(given, inserts)) == 0 {
@@ -117,8 +114,7 @@ func (p *Plan) Admit(ctx context.Context, earlier sqljob.Starts) error {
 	// After RESET SESSION, the SETs are counted anew.
 	maps.DeleteFunc(earlier, func(s sqljob.Setting, _ []string) bool { return s.Number > p.replayedSets })
 	for _, j := range p.Jobs() {
-		earlier.SpareQuery(j.start(), j.Settings)
-		if err := earlier.Admit(ctx, j.start(), p.readSnapshot); err != nil {
+		if err := earlier.Admit(ctx, j.start(), j.Settings, p.readSnapshot); err != nil {
 			return p.explained(syntax.At(j.at, err))
 		}
 	}
@@ -133,16 +129,17 @@ func (p *Plan) readSnapshot(ctx context.Context, snapshot string) (*pb.Checkpoin
 	return meta.CheckpointMetadata, nil
 }
 
+func (j *Job) snapshotSetting() sqljob.Setting {
+	return sqljob.Setting{Snapshot: conf.ExecutionStateRecoveryPath.In(j.Settings), Number: j.snapshotSet}
+}
+
 // start returns nil unless the job starts from a snapshot.
 func (j *Job) start() *sqljob.Start {
-	start := &sqljob.Start{Snapshot: conf.ExecutionStateRecoveryPath.In(j.Settings), Number: j.snapshotSet}
-	if start.Snapshot == "" {
+	setting := j.snapshotSetting()
+	if setting.Snapshot == "" {
 		return nil
 	}
-	if !j.Query {
-		start.Sinks = j.sinkUIDs(new(identity.UIDs))
-	}
-	return start
+	return &sqljob.Start{Setting: setting, Sinks: j.sinkUIDs(new(identity.UIDs)), IsQuery: j.Query}
 }
 
 func (j *Job) sinkUIDs(uids *identity.UIDs) (all []string) {
