@@ -308,7 +308,7 @@ func (s *sqlClient) shell(ctx context.Context) error {
 				return context.Canceled
 			}
 			if _, said := errors.AsType[codeError](err); said {
-				return errors.New("the job was not submitted")
+				return errors.New("the statement has failed, for the reason above")
 			}
 			return err
 		},
