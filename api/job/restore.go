@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -73,7 +74,7 @@ func (r *role) restored(
 		}
 		return nil, core.E("start from", core.Invalid, meta.URL, err)
 	}
-	c.Job.Warnings = append(c.Job.Warnings, v.Warnings...)
+	c.Job.Warnings = slices.Concat(c.Job.Warnings, v.Warnings, v.NewTargets())
 	for _, s := range v.States { // Unlike a flag, a setting stays in effect when its reason is long forgotten.
 		// A job with an input cannot read its records again, so the flag costs it more than its name tells.
 		isFinal := strings.HasPrefix(s.Operator, "input:") || len(resume.InputsOf(c.Job)) > 0

@@ -48,10 +48,12 @@ func (o *output) warnOfRepeatedOutput() {
 	case other.Path == "" || other.Modified.Before(known.Modified):
 	case len(next) == 0:
 		drops.Notice(o.ctx.Log(), "the sink starts without state in a directory that has part files: if the job reads "+
-			"their input again, the directory gets those records twice", "latest", shown(other.Path))
+			"their input again, the directory gets those records twice, and if it starts at a later position, the "+
+			"records in between are missing", "latest", shown(other.Path))
 	default:
-		drops.Notice(o.ctx.Log(), "the directory has part files that are newer than the restored state: unless another "+
-			"sink wrote them, their records are written again. Once that has happened, remove the files from between "+
-			"the snapshot and this start", "latest", shown(other.Path))
+		drops.Notice(o.ctx.Log(), "the directory has part files that are newer than the restored state. If another "+
+			"sink or INSERT writes here too, they may be its files: keep them. Otherwise their records are written "+
+			"again: once that has happened, remove the files from between the snapshot and this start",
+			"latest", shown(other.Path))
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/flink-go/flink-go/graph"
 	"github.com/flink-go/flink-go/graph/compat"
 	"github.com/flink-go/flink-go/internal/control/lineage"
+	"github.com/flink-go/flink-go/internal/format/sqlstate"
 	pb "github.com/flink-go/flink-go/rpc/proto"
 	"github.com/flink-go/flink-go/runtime/checkpoint"
 )
@@ -52,6 +53,18 @@ func Judge(meta *pb.CheckpointMetadata, next *graph.JobGraph, t Terms) (v Verdic
 			"all event-time timers: a further record of such a window starts it anew, and gives a second, partial result")
 	}
 	return v, nil
+}
+
+// NewTargets returns a warning for each table that a SQL job writes for the first time, from its restored positions.
+func (v Verdict) NewTargets() (warnings []string) {
+	for _, s := range v.States {
+		if s.Name == sqlstate.WrittenRows && sqlstate.StartsEmpty(s.Details) {
+			warnings = append(warnings, s.Operator+" was not written by the job of this snapshot, and gets only the "+
+				"rows that are read from now on: if another job has written it, the rows between the positions of the "+
+				"two are skipped or repeated, so resume that job from its own snapshot instead")
+		}
+	}
+	return warnings
 }
 
 func keyWarning(c lineage.KeyChange) string {
