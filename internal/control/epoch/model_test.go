@@ -224,7 +224,7 @@ func (t *table) trigger() {
 	p := &pending{t.checkpoint, t.pacer.Begin(t.w.now, t.checkpoint), t.w.now, map[epoch.Task]snapshot{}}
 	for _, s := range t.sources {
 		s.barrierAt = t.w.now.Add(t.barrierDelay)
-		s.down.send(func() { s.awaited = p })
+		s.down.send(func() { p.acks[s.task] = s.barrier(p.id) })
 	}
 	t.pending = p
 	t.plan()
@@ -284,8 +284,7 @@ type source struct {
 	up, down link
 	rows     map[key]row
 
-	awaited   *pending // its barrier is on the way
-	barrierAt time.Time
+	barrierAt time.Time // when the latest barrier arrives, which no later message overtakes
 
 	relation
 	position int
@@ -352,10 +351,8 @@ func (s *source) stamp() epoch.Stamp {
 
 func (s *source) run() {
 	w := s.table.w
-	s.down.run(w)
-	if s.awaited != nil && !w.now.Before(s.barrierAt) {
-		s.awaited.acks[s.task] = s.barrier(s.awaited.id)
-		s.awaited = nil
+	if !w.now.Before(s.barrierAt) {
+		s.down.run(w)
 	}
 	s.up.run(w)
 	if s.publisher == nil {
