@@ -57,7 +57,8 @@ func TestAQueryKeepsOnlyTheSnapshotOfAQuery(t *testing.T) {
 	} {
 		settings := map[string]string{conf.ExecutionStateRecoveryPath.Key: setting.Snapshot}
 		err := starts.Admit(t.Context(), &Start{setting, []string{"result"}, true}, settings, read)
-		if got := conf.ExecutionStateRecoveryPath.In(settings); err != nil || got != want {
+		got := conf.ExecutionStateRecoveryPath.In(settings)
+		if err != nil || got != want {
 			t.Errorf("%v: the query starts from %q, want %q: %v", setting, got, want, err)
 		}
 	}
