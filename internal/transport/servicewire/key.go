@@ -39,12 +39,12 @@ func checkKey(t reflect.Type) error {
 	switch {
 	case embedded != nil && t.NumField() > 1:
 		return fmt.Errorf("it embeds %s, whose text would stand for the whole key: give that field a name", embedded)
+	case isText(t) && !implements[encoding.TextUnmarshaler](t):
+		return fmt.Errorf("%s has MarshalText, but no UnmarshalText", t)
 	case embedded != nil:
 		return checkKey(embedded)
 	case t == reflect.TypeFor[time.Time]():
 		return errors.New("a time has another text in each zone, so use its UnixMilli")
-	case isText(t) && !implements[encoding.TextUnmarshaler](t):
-		return fmt.Errorf("%s has MarshalText, but no UnmarshalText", t)
 	case isText(t), t.Kind() == reflect.String, t.Kind() == reflect.Bool, zero.CanInt(), zero.CanUint():
 		return nil
 	case t.Kind() == reflect.Array:

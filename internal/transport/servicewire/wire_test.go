@@ -114,6 +114,11 @@ type Shop struct{ ID int }
 
 func (s Shop) MarshalJSON() ([]byte, error) { return fmt.Append(nil, s.ID), nil }
 
+// label has a text that nothing reads back.
+type label struct{ Shop }
+
+func (l label) MarshalText() ([]byte, error) { return l.MarshalJSON() }
+
 func TestAKeyThatAnEmbeddedFieldWouldWriteIsRefused(t *testing.T) {
 	type visit struct {
 		netip.Addr
@@ -127,7 +132,7 @@ func TestAKeyThatAnEmbeddedFieldWouldWriteIsRefused(t *testing.T) {
 	for key, want := range map[any]string{
 		visit{}: "it embeds netip.Addr", sale{}: "it embeds servicewire.Shop", day{}: "another text in each zone",
 		[1]visit{}: "it embeds netip.Addr", struct{ Last sale }{}: "field Last: it embeds",
-		struct{ netip.Addr }{}: "<nil>", struct{ From, To netip.Addr }{}: "<nil>",
+		struct{ netip.Addr }{}: "<nil>", struct{ From, To netip.Addr }{}: "<nil>", label{}: "no UnmarshalText",
 	} {
 		if _, err := KeysOf(reflect.TypeOf(key)); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%T: got %v, want %s", key, err, want)
