@@ -22,7 +22,6 @@ import (
 	"github.com/flink-go/flink-go/internal/control/catalog"
 	"github.com/flink-go/flink-go/internal/control/sqljob"
 	"github.com/flink-go/flink-go/internal/leader/sqlpool"
-	pb "github.com/flink-go/flink-go/rpc/proto"
 )
 
 // Limits. A query buffers only the page that its client may ask for again; its other rows wait where it runs.
@@ -47,7 +46,7 @@ type Config struct {
 	// Submit starts the job of an answer, and returns its warnings. With a clientTimeout, the job needs heartbeats.
 	Submit func(ctx context.Context, id core.JobID, a *sqljob.Answer, clientTimeout time.Duration) ([]string, error)
 	// ReadSnapshot returns the metadata of a snapshot that a statement names.
-	ReadSnapshot func(ctx context.Context, snapshot string) (*pb.CheckpointMetadata, error)
+	ReadSnapshot sqljob.ReadSnapshot
 
 	Client *rest.Client // of this cluster
 	Log    *slog.Logger
