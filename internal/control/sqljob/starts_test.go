@@ -35,7 +35,10 @@ func TestASnapshotThatIsStillSetStartsOnlyItsOwnJobs(t *testing.T) {
 		{&Start{Setting{"of a and b", 1}, []string{"c"}, false}, "it has not taken that snapshot"},
 		{&Start{Setting{"remote", 3}, []string{"a"}, false}, ""},
 		{&Start{Setting{"remote", 3}, []string{"a"}, false}, ""},
-		{&Start{Setting{"remote", 3}, []string{"b"}, false}, "not known whether it has taken that snapshot (no access)"},
+		{
+			&Start{Setting{"remote", 3}, []string{"b"}, false},
+			"it is not known whether it has taken that snapshot (no access)",
+		},
 	} {
 		err := starts.Admit(t.Context(), step.job, nil, read)
 		if (err == nil) != (step.refusal == "") || !strings.Contains(fmt.Sprint(err), step.refusal) {
