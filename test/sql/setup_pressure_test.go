@@ -110,9 +110,9 @@ func (f wideFixture) run(t *trial, l load) {
 		t.awaitStall(l)
 	}
 	open()
-	t.await("the end of the backlog", func() error {
+	t.awaitBacklog("the end of the backlog", l.rows, func() (int, error) {
 		n, err := t.recordsRead()
-		return errors.Join(err, want(n == l.rows, "%d rows were read", n))
+		return n, errors.Join(err, want(n == l.rows, "%d rows were read", n))
 	})
 	switch {
 	case read == nil:
@@ -154,18 +154,40 @@ func (t *trial) awaitStall(l load) {
 	must(t.T, want(read < l.rows || l.rows*l.width < smallWorker<<20, "the stall has left no backlog"))
 }
 
+// awaitBacklog is like await, but its patience begins anew with each tenth of the rows. A gigabyte that passes through
+// Pebble takes minutes of CPU time, so one deadline for all of it would test the speed of the machine.
+func (t *trial) awaitBacklog(what string, rows int, check func() (done int, objection error)) {
+	t.Helper()
+	var done int
+	var objection error
+	for {
+		next := done + max(rows/10, 1)
+		t.await(what, func() error {
+			done, objection = check()
+			if next <= done && done <= rows {
+				return nil
+			}
+			return objection
+		})
+		if objection == nil {
+			return
+		}
+	}
+}
+
 // awaitDocuments waits until a sink has each of the digests once, and fails if a job has failed meanwhile.
 func (t *trial) awaitDocuments(read func() []string, expected []string) {
 	t.Helper()
 	slices.Sort(expected)
-	t.await("the right documents", func() error {
+	t.awaitBacklog("the right documents", len(expected), func() (int, error) {
 		got := slices.Sorted(slices.Values(read()))
 		for i := range min(len(got), len(expected)) {
 			if got[i] != expected[i] {
-				return fmt.Errorf("%s is in the place of %s, among %d documents", got[i], expected[i], len(got))
+				return len(got), fmt.Errorf("%s is in the place of %s, among %d documents",
+					got[i], expected[i], len(got))
 			}
 		}
-		return want(len(got) == len(expected), "there are %d of %d documents", len(got), len(expected))
+		return len(got), want(len(got) == len(expected), "there are %d of %d documents", len(got), len(expected))
 	})
 	must(t.T, t.failure())
 }
