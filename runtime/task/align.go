@@ -76,7 +76,7 @@ func (a *aligner) message(m *operator.Message, now time.Duration, bytesIn int64)
 	case frame.Barrier:
 		return a.barrier(m.Data.(*operator.Barrier), c, now, bytesIn)
 	case frame.End:
-		return a.end(c)
+		return a.end(m, c)
 	default:
 		return alignResult{read: true}
 	}
@@ -136,7 +136,7 @@ func (a *aligner) begin(b *operator.Barrier, now time.Duration, bytesIn int64) *
 }
 
 // end marks channel c as ended, which counts as its barrier for every checkpoint.
-func (a *aligner) end(c int) alignResult {
+func (a *aligner) end(m *operator.Message, c int) alignResult {
 	v := alignResult{read: true}
 	if a.ended[c] {
 		return v
@@ -146,6 +146,12 @@ func (a *aligner) end(c int) alignResult {
 		if !al.seen[c] {
 			al.missing--
 		}
+	}
+	// In at-least-once mode a channel can end after its barrier, and its producer goes on from there after a restore.
+	// The task must then still accept records, so it takes the snapshot before it reads the end of its last channel.
+	hasBarrier := func(al *alignment) bool { return slices.Contains(al.seen, true) }
+	if a.allEnded() && slices.ContainsFunc(a.open, hasBarrier) {
+		v = alignResult{replay: []operator.Message{*m}}
 	}
 	a.completeAligned(&v)
 	return v

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -75,7 +76,8 @@ func end(channel int) operator.Message {
 
 // For any interleaving of channels, skipped barriers and aborts, every record is read once and in channel order. A
 // snapshot contains all records before its barrier and, in exactly-once mode, none after it. The newest checkpoint that
-// has a barrier on every channel and was not aborted completes.
+// has a barrier on every channel and was not aborted completes. The input has not ended in a snapshot if a producer
+// would go on after a restore.
 func TestAlignment(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		exactlyOnce := rapid.Bool().Draw(t, "exactly once")
@@ -109,6 +111,15 @@ func TestAlignment(t *testing.T) {
 			queues[c] = append(queues[c], end(c))
 		}
 		aborted := map[int64]bool{}
+		queuedAt := map[int64][][]operator.Message{} // by checkpoint: what had yet to arrive when it completed
+		feed := func(messages ...operator.Message) {
+			g.feed(messages...)
+			for id := range g.at {
+				if queuedAt[id] == nil {
+					queuedAt[id] = slices.Clone(queues)
+				}
+			}
+		}
 		left := 0
 		for _, q := range queues {
 			left += len(q)
@@ -117,19 +128,20 @@ func TestAlignment(t *testing.T) {
 			if last > 0 && rapid.IntRange(0, 20).Draw(t, "abort?") == 0 {
 				id := rapid.Int64Range(1, last).Draw(t, "abort")
 				aborted[id] = g.at[id] == nil
-				g.feed(g.a.abort(id)...)
+				feed(g.a.abort(id)...)
 			}
 			c := rapid.IntRange(0, channels-1).Draw(t, "channel")
 			if len(queues[c]) == 0 {
 				continue
 			}
-			g.feed(queues[c][0])
+			m := queues[c][0]
 			queues[c] = queues[c][1:]
+			feed(m)
 			left--
 		}
 		for c := range channels {
-			if len(g.read[c]) != records[c] {
-				t.Fatalf("channel %d: read %v of %d records", c, g.read[c], records[c])
+			if len(g.read[c]) != records[c] || !g.ended[c] {
+				t.Fatalf("channel %d: read %v of %d records, and its end: %t", c, g.read[c], records[c], g.ended[c])
 			}
 			for i, n := range g.read[c] {
 				if n != int64(i) {
@@ -147,9 +159,13 @@ func TestAlignment(t *testing.T) {
 				want, sent := before[c][id]
 				if !sent {
 					want = records[c]
-					if !g.endedAt[id][c] {
+					// Only the end of the last channel may be read after the snapshot.
+					unended := slices.DeleteFunc(slices.Clone(g.endedAt[id]), func(ended bool) bool { return ended })
+					if len(queuedAt[id][c]) > 0 || !g.endedAt[id][c] && len(unended) > 1 {
 						t.Fatalf("checkpoint %d completed without channel %d", id, c)
 					}
+				} else if !slices.Contains(g.endedAt[id], false) {
+					t.Fatalf("the input has ended in checkpoint %d, but channel %d had not at its barrier", id, c)
 				}
 				if n < want || exactlyOnce && n != want {
 					t.Fatalf("checkpoint %d has %d records of channel %d, %d came before its barrier", id, n, c, want)

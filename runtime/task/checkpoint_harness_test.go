@@ -223,7 +223,10 @@ func (co *coordinator) await(b *operator.Barrier, limit time.Duration) bool {
 		case <-deadline:
 			co.mu.Lock()
 			defer co.mu.Unlock()
-			co.t.Fatalf("checkpoint %d has %d reports after %s", b.ID, len(co.got[b.ID]), limit)
+			co.r.states.mu.Lock()
+			defer co.r.states.mu.Unlock()
+			co.t.Fatalf("checkpoint %d has %d reports after %s: %v %v",
+				b.ID, len(co.got[b.ID]), limit, co.r.states.last, co.r.states.causes)
 		}
 	}
 }

@@ -605,6 +605,56 @@ func TestAtLeastOnceLosesNothing(t *testing.T) {
 	}
 }
 
+// With AT_LEAST_ONCE, a task can read a producer from its barrier to its end before the checkpoint is aligned. That
+// producer repeats those records after a restore, so the task must still accept records then.
+func TestAtLeastOnceRestoresAProducerThatEndedAfterItsBarrier(t *testing.T) {
+	const n = 3000
+	for _, workers := range []int{0, 2} {
+		t.Run(fmt.Sprintf("%d workers", workers), func(t *testing.T) {
+			p, total := newPlan(t), newTotals()
+			p.storage, p.atLeastOnce = newMemoryStorage(), true
+			var ended, released atomic.Int32
+			for rank, name := range []string{"first", "second"} {
+				pace := func(i int) bool { return i < n/2 || int(released.Load()) > rank }
+				p.vertex(name, 1, numbersNode(t, n, pace), holderNode(t, &ended))
+			}
+			p.vertex("tally", 1, tallyNode(total))
+			p.edge("first", "tally", graph.Hash, operator.Partition[item](byTally), 0)
+			p.edge("second", "tally", graph.Hash, operator.Partition[item](byTally), 0)
+			c := newCluster(t, p.job.ID, workers)
+			r, co := p.deployWithCheckpoints(c, nil)
+			r.awaitRunning()
+
+			// The trigger reaches the first source before its end, and the second source after its end.
+			b := &operator.Barrier{ID: 1, At: time.Now().UnixMilli(), Kind: operator.Checkpoint}
+			r.tasks[0].TriggerCheckpoint(b)
+			eventually(t, func() bool { return len(p.storage.of(b.ID, r.tasks[0].Attempt().Vertex)) > 0 })
+			for _, source := range r.tasks[:2] {
+				released.Add(1)
+				eventually(t, func() bool { return co.waiting(source.Attempt()) })
+			}
+			r.tasks[1].TriggerCheckpoint(b)
+			if !co.await(b, testTimeout) {
+				t.Fatalf("failed: %+v", co.got[b.ID])
+			}
+			for _, tk := range r.tasks {
+				tk.Cancel(nil)
+			}
+			r.wait()
+			c.close()
+
+			p.from, p.attempt = b.ID, 1
+			p.runToTheEnd(p.deployWithCheckpoints(newCluster(t, p.job.ID, workers), nil))
+			counts := total.counts()
+			for k := range uint64(tallyKeys) {
+				if counts[k] < 2*n/tallyKeys {
+					t.Errorf("key %d was counted %d times", k, counts[k])
+				}
+			}
+		})
+	}
+}
+
 func (r *run) ended() bool {
 	for _, tk := range r.tasks {
 		select {
