@@ -2,6 +2,8 @@ package taskexecutor
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -132,6 +134,32 @@ func TestUnwantedSlotIsFreed(t *testing.T) {
 			t.Errorf("%d notifications", n)
 		}
 	})
+}
+
+// A free slot that the ResourceManager has not heard of is worth a warning only while the TaskManager stays.
+func TestNoWarningOfAFreeSlotAfterLeaving(t *testing.T) {
+	for _, leaves := range []bool{false, true} {
+		t.Run(fmt.Sprint("leaves=", leaves), func(t *testing.T) {
+			var log strings.Builder
+			capture := func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) }
+			bubble(t, capture, func(t *testing.T, b *fixture) {
+				b.rm.delay, b.rm.loseRequest["NotifySlotAvailable"] = time.Second, 1
+				b.free(b.slot(0))
+				if leaves {
+					if _, err := rpc.Call(t.Context(), b.te.ep, func() (bool, error) {
+						b.te.leave()
+						return true, nil
+					}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				time.Sleep(2 * time.Second)
+			})
+			if strings.Contains(log.String(), "level=WARN") == leaves {
+				t.Errorf("the log is:\n%s", &log)
+			}
+		})
+	}
 }
 
 // A slot whose JobMaster does not respond is freed after taskmanager.slot.timeout.

@@ -80,6 +80,7 @@ type fakeRM struct {
 	report   *pb.SlotReport
 	freed    []int32
 	gone     []string
+	delay    time.Duration // of NotifySlotAvailable
 }
 
 func (r *fakeRM) RegisterTaskExecutor(context.Context, *pb.RegisterTaskExecutorRequest) (*pb.RegisterTaskExecutorResponse, error) {
@@ -97,6 +98,7 @@ func (r *fakeRM) SendSlotReport(_ context.Context, in *pb.SendSlotReportRequest)
 }
 
 func (r *fakeRM) NotifySlotAvailable(_ context.Context, in *pb.NotifySlotAvailableRequest) (*pb.NotifySlotAvailableResponse, error) {
+	time.Sleep(r.delay)
 	return &pb.NotifySlotAvailableResponse{}, r.around("NotifySlotAvailable", func() { r.freed = append(r.freed, in.GetSlot().GetNumber()) })
 }
 

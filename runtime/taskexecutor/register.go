@@ -295,7 +295,7 @@ func (t *TaskExecutor) notifyFree(s slots.TableSlot) {
 	if !t.rm.registered || t.closing {
 		return
 	}
-	gateway := t.rm.gateway
+	gateway, session := t.rm.gateway, t.rm.session
 	in := &pb.NotifySlotAvailableRequest{
 		ResourceId:   string(t.cfg.Resource),
 		InstanceId:   t.rm.instance,
@@ -308,7 +308,7 @@ func (t *TaskExecutor) notifyFree(s slots.TableSlot) {
 		_, err := gateway.NotifySlotAvailable(ctx, in)
 		return struct{}{}, err
 	}, func(_ struct{}, err error) {
-		if err != nil {
+		if err != nil && session == t.rm.session { // A registration that has ended has no use for the slot.
 			t.log.Warn("the resource manager was not notified of a free slot; the next heartbeat reports it", keySlot, s.Number, keyCause, err)
 		}
 	})
