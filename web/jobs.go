@@ -328,7 +328,11 @@ func (s *Server) doCancel(ctx context.Context, q *query) (any, error) {
 	case core.NotFound:
 		return nil, notFoundJob(id, err)
 	case core.Conflict:
-		if j, err := s.readJob(ctx, id); err == nil && j.Status == core.JobCanceled {
+		j, readErr := s.readJob(ctx, id)
+		if readErr != nil { // Without the job's state, 409 could be wrong, and clients would not try again.
+			return nil, readErr
+		}
+		if j.Status == core.JobCanceled {
 			break // as in Flink, a repeated request succeeds
 		}
 		// Flink's Kubernetes operator recognizes an ended job by status 409 or by this message.
