@@ -93,13 +93,21 @@ func cluster(t *testing.T, o machine.Options) *machine.Machine {
 	return m
 }
 
-// logs are the last lines of each process.
+// leadership matches the log lines that tell when a JobManager began to lead, and when and why it stopped.
+var leadership = regexp.MustCompile(`this JobManager is the leader|leadership|stands for election|cannot act as leader`)
+
+// logs returns the last lines of each process. It also shows earlier lines about leadership, because a partition soon
+// fills a log with failed calls.
 func logs(m *machine.Machine) string {
 	var b strings.Builder
 	for _, p := range slices.Concat(m.JobManagers, m.TaskManagers) {
 		out, err := os.ReadFile(m.Path("log", p.Name+".out"))
 		lines := strings.Split(string(out), "\n")
-		fmt.Fprintf(&b, "== %s %v\n%s\n", p.Name, err, strings.Join(lines[max(0, len(lines)-40):], "\n"))
+		tail := max(0, len(lines)-40)
+		unrelated := func(line string) bool { return !leadership.MatchString(line) }
+		changes := slices.DeleteFunc(slices.Clone(lines[:tail]), unrelated)
+		shown := slices.Concat(changes[max(0, len(changes)-40):], []string{"..."}, lines[tail:])
+		fmt.Fprintf(&b, "== %s %v\n%s\n", p.Name, err, strings.Join(shown, "\n"))
 	}
 	return b.String()
 }
