@@ -93,7 +93,7 @@ func cluster(t *testing.T, o machine.Options) *machine.Machine {
 	return m
 }
 
-// leadership matches the log lines that tell when a JobManager began to lead, and when and why it stopped.
+// leadership matches the log lines that tell when a JobManager began and ceased to lead.
 var leadership = regexp.MustCompile(`this JobManager is the leader|leadership|stands for election|cannot act as leader`)
 
 // logs returns the last lines of each process. It also shows earlier lines about leadership, because a partition soon
