@@ -9,6 +9,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"slices"
@@ -212,10 +213,11 @@ func garbage(env *stream.Env) {
 	sink(stream.Process(numbers(env, 50_000), &hoarder{}).Name("culprit"))
 }
 
-// hoarder keeps many small objects, which each collection looks at, and throws many away.
+// hoarder makes garbage that is cheap to allocate, beside a heap that is slow to mark, so that the collector takes
+// more time than its own code.
 type hoarder struct {
-	kept []*node
-	at   int
+	kept    *node
+	garbage []byte
 }
 
 type node struct {
@@ -223,22 +225,22 @@ type node struct {
 	_    [48]byte
 }
 
-// Open fills the heap.
+// Open fills the heap with one list in random order, which the collector can follow only one cache miss at a time.
 func (h *hoarder) Open(*stream.RuntimeContext) error {
-	h.kept = make([]*node, 1_000_000)
-	for i := range h.kept {
-		h.kept[i] = &node{}
+	nodes := make([]*node, 300_000)
+	for i := range nodes {
+		nodes[i] = &node{}
+	}
+	for _, i := range rand.Perm(len(nodes)) {
+		nodes[i].next, h.kept = h.kept, nodes[i]
 	}
 	return nil
 }
 
-// Process replaces some of what it keeps.
+// Process replaces its buffer.
 func (h *hoarder) Process(ctx *stream.Context[stream.NoKey, int], _ uint64) error {
-	for range 2000 {
-		h.at = (h.at + 7919) % len(h.kept)
-		h.kept[h.at] = &node{next: &node{}}
-	}
-	ctx.Emit(h.at)
+	h.garbage = make([]byte, 128<<10)
+	ctx.Emit(len(h.garbage))
 	return nil
 }
 
