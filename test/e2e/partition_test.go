@@ -105,7 +105,11 @@ func TestHAIsolatedLeaderStepsDown(t *testing.T) {
 // The leader receives what the other JobManagers send, and what it sends is lost; then the inverse. There are two changes of leader at most, and
 // checkpoints go on.
 func TestHAToleratesOneWayLoss(t *testing.T) {
-	t.Parallel()
+	// With one JobManager cut off, any stall of the other two for half a second ends the leader's lease. The release
+	// size counts the changes for minutes, so it must not share the machine with the tests that compile programs.
+	if !prereq.Long() {
+		t.Parallel()
+	}
 	r := startOn(t, apart(t))
 	before := r.attempts()
 	for _, way := range []string{"sends", "receives"} {
