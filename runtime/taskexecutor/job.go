@@ -44,6 +44,7 @@ type job struct {
 	secret     []byte // authenticates data connections between workers; never log it
 
 	orphaned      bool        // the JobMaster is lost, and the job has not registered at a new one yet
+	leaderChanged bool        // the new leader has not named the job's JobMaster yet
 	wasRegistered bool        // has registered at some JobMaster before
 	session       int         // incremented when the JobMaster is lost, to discard results of earlier calls
 	asked         rpc.Address // the Dispatcher that last returned a JobMaster

@@ -124,6 +124,7 @@ func (t *TaskExecutor) leader(ctx context.Context, asked rpc.Address, pause time
 
 // follow registers an orphaned job at a JobMaster. For a new JobMaster it drops queued messages other than task states.
 func (t *TaskExecutor) follow(j *job, at rpc.Address) {
+	j.leaderChanged = false
 	if at != j.master {
 		t.discardPrepared(j) // the upgrade was lost with its JobMaster
 		j.out.items = slices.DeleteFunc(j.out.items, func(o outgoing) bool { return o.state == nil })
@@ -166,6 +167,7 @@ func (t *TaskExecutor) watchLeader(known rpc.Address) {
 		}
 		if known != (rpc.Address{}) {
 			for _, j := range t.sortedJobs() {
+				j.leaderChanged = true
 				if j.orphaned { // restart the lookup, which may be waiting for the previous leader
 					t.orphan(j)
 					t.findJobMaster(j, rpc.Address{})
@@ -179,6 +181,17 @@ func (t *TaskExecutor) watchLeader(known rpc.Address) {
 		}
 		t.watchLeader(at)
 	})
+}
+
+// checkMayEndTasks refuses an order to end tasks while the job's JobMaster may be that of a former leader. Such a
+// JobMaster takes the TaskManagers that have left it for failed, and would restart tasks that are about to be taken
+// over. A JobMaster that is still in charge repeats its order after the next heartbeat.
+func (j *job) checkMayEndTasks(op string) error {
+	if !j.leaderChanged {
+		return nil
+	}
+	return core.E(op, core.Unavailable, j.id.String(),
+		errors.New("the leader has changed, and has not named the JobMaster of the job yet"))
 }
 
 // takeOver adds the job's slots, tasks and source state to a repeated registration, so a new JobMaster can adopt them.

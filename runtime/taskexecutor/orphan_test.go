@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -281,6 +282,67 @@ func TestNewLeaderIsFollowedImmediately(t *testing.T) {
 		synctest.Wait()
 		if ts := b.registration().GetTasks(); len(ts) != 1 || ts[0].GetState() != "RUNNING" {
 			t.Errorf("attempts: %v", ts)
+		}
+	})
+}
+
+// The JobMaster of a former leader may run for a moment. It cannot end the tasks that the next one is to take over.
+func TestJobMasterOfAFormerLeaderEndsNoTasks(t *testing.T) {
+	orphanBubble(t, func(t *testing.T, b *orphanFixture) {
+		alloc := b.slot(0)
+		b.deploy(alloc, 0, 0)
+		cancel := func(token core.Token) error {
+			_, err := b.gateway.CancelTasks(t.Context(), &pb.CancelTasksRequest{
+				JobId: b.job.Bytes(), JobMasterToken: token.Bytes(),
+				Attempts: []*pb.ExecutionAttemptID{b.attempt(0, 0)},
+			})
+			return err
+		}
+		b.leader.leads(rpc.Address{Server: "other", Endpoint: "dispatcher", Token: core.NewToken()})
+		synctest.Wait()
+		if err := cancel(b.jmToken); core.KindOf(err) != core.Unavailable {
+			t.Errorf("cancel by the former JobMaster: %v", err)
+		}
+		_, err := b.gateway.FreeSlot(t.Context(), &pb.FreeSlotRequest{
+			AllocationId: alloc.Bytes(), JobMasterToken: b.jmToken.Bytes(),
+		})
+		if core.KindOf(err) != core.Unavailable {
+			t.Errorf("slot freed by the former JobMaster: %v", err)
+		}
+		b.leader.answers(b.next, nil)
+		time.Sleep(2 * maxLookupPause)
+		synctest.Wait()
+		in := b.registration()
+		tasks := in.GetTasks()
+		if len(tasks) != 1 || tasks[0].GetState() != "RUNNING" || len(in.GetSlots()) != 1 {
+			t.Errorf("registration: %v", in)
+		}
+		if err := cancel(b.next.Token); err != nil {
+			t.Errorf("cancel by the next JobMaster: %v", err)
+		}
+	})
+}
+
+// A TaskManager may hear of a JobMaster before it hears of its leader. That JobMaster can still end its tasks.
+func TestJobMasterThatTheNewLeaderNamesEndsTasks(t *testing.T) {
+	orphanBubble(t, func(t *testing.T, b *orphanFixture) {
+		b.deploy(b.slot(0), 0, 0)
+		in := b.slotRequest(1, core.NewAllocationID())
+		in.JobMasterAddress, in.JobMasterEndpoint = b.next.Server, b.next.Endpoint
+		in.JobMasterToken = b.next.Token.Bytes()
+		if _, err := b.gateway.RequestSlot(t.Context(), in); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		b.leader.answers(b.next, nil)
+		b.leader.leads(rpc.Address{Server: "other", Endpoint: "dispatcher", Token: core.NewToken()})
+		synctest.Wait()
+		b.jm, b.jmToken = b.second, b.next.Token
+		b.cancel(0, 0)
+		b.second.mu.Lock()
+		defer b.second.mu.Unlock()
+		if len(b.second.states) != 1 || !strings.Contains(b.second.states[0], "CANCELED") {
+			t.Errorf("the JobMaster heard %q", b.second.states)
 		}
 	})
 }

@@ -106,6 +106,9 @@ func (t *TaskExecutor) FreeSlot(ctx context.Context, in *pb.FreeSlotRequest) (*p
 			if token := in.GetJobMasterToken(); len(token) > 0 && !bytes.Equal(token, j.master.Token.Bytes()) {
 				return nil, core.E("free slot", core.Fenced, j.id.String(), errors.New("another job master has taken the slot over"))
 			}
+			if err := j.checkMayEndTasks("free slot"); err != nil {
+				return nil, err
+			}
 			t.freeSlot(j, alloc, in.GetCause())
 		}
 		return &pb.FreeSlotResponse{}, nil

@@ -393,6 +393,9 @@ func (t *TaskExecutor) CancelTasks(ctx context.Context, in *pb.CancelTasksReques
 		if err != nil {
 			return nil, err
 		}
+		if err := j.checkMayEndTasks("cancel tasks"); err != nil {
+			return nil, err
+		}
 		var running []*attempt
 		for _, p := range in.GetAttempts() {
 			id, err := worker.AttemptFromProto(p)
