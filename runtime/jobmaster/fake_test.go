@@ -78,6 +78,7 @@ type fakeTM struct {
 	frees       int
 	// Injected faults.
 	failSubmit error
+	failCancel error
 	mute       bool // it neither reports task states nor cancels tasks
 	silent     bool // no heartbeats
 }
@@ -455,8 +456,11 @@ func (tm *fakeTM) report(state core.ExecutionState, cause *pb.ErrorInfo, ids ...
 
 func (tm *fakeTM) CancelTasks(_ context.Context, in *pb.CancelTasksRequest) (*pb.CancelTasksResponse, error) {
 	tm.c.mu.Lock()
-	mute := tm.mute
+	mute, err := tm.mute, tm.failCancel
 	tm.c.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
 	if !mute {
 		var ids []core.ExecutionAttemptID
 		for _, a := range in.GetAttempts() {

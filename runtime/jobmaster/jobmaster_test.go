@@ -255,6 +255,25 @@ func TestCancel(t *testing.T) {
 	})
 }
 
+// A TaskManager refuses to cancel tasks until a new leader has named their JobMaster. The tasks still run then, so the
+// job waits for them and repeats the order after the next heartbeat.
+func TestRefusedCancelIsRepeated(t *testing.T) {
+	inBubble(t, func(t *testing.T, c *cluster) {
+		a := c.addTM("a", 2)
+		m := c.newJob(nil, "source*2", "sink*2")
+		refusal := core.E("cancel tasks", core.Unavailable, "a", errors.New("the leader has changed"))
+		c.set(func() { a.failCancel = refusal })
+		if err := m.Cancel(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		c.want(m, "CANCELLING 4xCANCELING")
+		c.set(func() { a.failCancel = nil })
+		time.Sleep(11 * time.Second)
+		c.want(m, "CANCELED 4xCANCELED")
+		c.wantReleased(m, "CANCELED")
+	})
+}
+
 func TestCancelWhileWaitingForSlots(t *testing.T) {
 	inBubble(t, func(t *testing.T, c *cluster) {
 		c.addTM("a", 1)

@@ -184,8 +184,8 @@ func (t *TaskExecutor) watchLeader(known rpc.Address) {
 }
 
 // checkMayEndTasks refuses an order to end tasks while the job's JobMaster may be that of a former leader. Such a
-// JobMaster takes the TaskManagers that have left it for failed, and would restart tasks that are about to be taken
-// over. A JobMaster that is still in charge repeats its order after the next heartbeat.
+// JobMaster can run on for a moment, and could restart tasks that are about to be taken over. A JobMaster that is
+// still in charge repeats its order after the next heartbeat.
 func (j *job) checkMayEndTasks(op string) error {
 	if !j.leaderChanged {
 		return nil
