@@ -1053,8 +1053,12 @@ test("topics: the jobs that they join, as one graph, and who reads how far behin
       await cluster.inState(query, "CANCELED");
     }
   });
+  await until("the canceled query has left the topic", async () => {
+    return (await cluster.get("/topics/shop.orders")).subscribers.length === 1;
+  });
   const orders = await cluster.get("/topics/shop.orders");
-  const [reader] = orders.subscribers;
+  // Its name is longer than its job's, so the job's link is the smaller part of the cell.
+  const reader = { ...orders.subscribers[0], name: `another name of ${orders.subscribers[0]["job-name"]}` };
   orders.subscribers = [
     { ...reader, lag: 420, reading: { fields: [], problems: ["field <b>Cart</b> is missing (nearest: Card)"] } },
     { ...reader, name: "older", job: jobs[2], connected: 0, lag: 7, reading: undefined },

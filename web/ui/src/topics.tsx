@@ -182,7 +182,10 @@ function Table({ topics, selected }: { topics: Topic[]; selected: string }) {
                 <td class="n">{i === 0 && (t.epoch || "–")}</td>
                 {s ? (
                   <>
-                    <td class="wrap"><a href={"#/jobs/" + s.job}>{jobName(s)}</a>{alias(s)}</td>
+                    <td class="wrap">
+                      <div><a href={"#/jobs/" + s.job}>{jobName(s)}</a></div>
+                      {alias(s) && <div class="soft">{alias(s)}</div>}
+                    </td>
                     <td class="one" title={s.reading?.fields.join(", ")}>{s.reading ? counted(s.reading.fields.length, "field") : "unknown"}</td>
                     <td class="n">{s.name || !t.job ? s.connected : "–"}</td>
                     <td class="n">{s.name ? count(s.lag) : "–"}</td>
