@@ -14,8 +14,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -35,6 +37,11 @@ var running struct {
 }
 
 func TestMain(m *testing.M) {
+	lock, err := lockServers()
+	if err != nil {
+		fmt.Println("lock the servers:", err)
+		os.Exit(1)
+	}
 	code := m.Run()
 	for name := range running.address {
 		if out, err := exec.Command("bash", script(name), "stop").CombinedOutput(); err != nil {
@@ -42,7 +49,22 @@ func TestMain(m *testing.M) {
 			code = 1
 		}
 	}
+	runtime.KeepAlive(lock) // The garbage collector would close the file, which ends the lock.
 	os.Exit(code)
+}
+
+// lockServers waits until no other run of this package uses the servers. They have fixed ports, so all checkouts of a
+// machine share them, and the run that ends first would stop them for the others.
+func lockServers() (*os.File, error) {
+	lock, err := os.OpenFile(filepath.Join(os.TempDir(), "flink-go-storage-tests.lock"), os.O_CREATE|os.O_RDONLY, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	if syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil {
+		return lock, nil
+	}
+	fmt.Println("waiting for another run of these tests, which holds", lock.Name())
+	return lock, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
 }
 
 func script(name string) string {
