@@ -1054,7 +1054,8 @@ test("topics: the jobs that they join, as one graph, and who reads how far behin
     }
   });
   await until("the canceled query has left the topic", async () => {
-    return (await cluster.get("/topics/shop.orders")).subscribers.length === 1;
+    const { subscribers } = await cluster.get("/topics/shop.orders");
+    return subscribers.length === 1 && subscribers[0].job === jobs[1];
   });
   const orders = await cluster.get("/topics/shop.orders");
   // Its name is longer than its job's, so the job's link is the smaller part of the cell.
