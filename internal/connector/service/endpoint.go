@@ -114,11 +114,11 @@ func (e *endpoint) listen(name servicewire.Name) error {
 
 func (e *endpoint) serve(socket net.Conn) {
 	defer socket.Close()
-	defer context.AfterFunc(e.life, func() {
-		_ = socket.SetReadDeadline(time.Now())
-		time.AfterFunc(closeWithin, func() { _ = socket.Close() })
-	})()
+	defer context.AfterFunc(e.life, func() { time.AfterFunc(closeWithin, func() { _ = socket.Close() }) })()
 	conn, err := servicewire.Greet(rawio.Conn(socket))
+	// The end of the task must not interrupt the greeting. A client that has read its first half may have sent records
+	// already, and would not learn that they were not taken.
+	defer context.AfterFunc(e.life, func() { _ = socket.SetReadDeadline(time.Now()) })()
 	var verified servicewire.Ticket
 	for err == nil {
 		err = e.answer(conn, &verified)

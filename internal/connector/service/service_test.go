@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"net"
@@ -217,6 +218,37 @@ func TestRequestNeedsAValidTicket(t *testing.T) {
 		_, err = conn.ReadReply(time.Minute)
 		wantCode(t, err, want)
 	}
+}
+
+// A client sends as soon as it has read the task's preface, which may be before the task has read the client's.
+func TestSendThatCrossesTheEndOfItsTaskDuringTheGreetingIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(new(fakeMaster).endpoint(), decodeNumbers)
+		defer q.Close()
+		client, toClient := net.Pipe()
+		task, toTask := net.Pipe()
+		defer client.Close()
+		defer toTask.Close()
+		q.serving.Go(func() { q.serve(task) })
+		go func() {
+			defer toClient.Close()
+			_, _ = io.Copy(toClient, toTask)
+		}()
+		go func() {
+			held := make([]byte, 1<<10)
+			n, _ := toClient.Read(held)
+			time.Sleep(closeWithin / 2)
+			_, _ = toTask.Write(held[:n])
+		}()
+		conn, err := servicewire.Greet(client)
+		if err != nil {
+			t.Fatal(err)
+		}
+		q.end()
+		_, err = conn.ReadReply(time.Minute)
+		wantCode(t, err, servicewire.Unavailable)
+		time.Sleep(closeWithin)
+	})
 }
 
 func decodeNumbers(body string) (any, error) {
